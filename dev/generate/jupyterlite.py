@@ -45,8 +45,8 @@ ONLY_IN_RELEASE = ("matplotlib", "pandas", "scipy")
 
 INCOMPLETE = (
     "> **This copy of the site lacks Matplotlib, pandas and SciPy.** A cell that uses them, mostly "
-    "to draw a figure, stops with an error, and so does a cell that needs its result. Read the "
-    "saved output of such a cell instead of running it. The debugger and the other cells work."
+    "to draw a figure, says so, and you can go on with the next. Look at its saved output before "
+    "you run it. The sliders, the debugger and the other cells work."
 )
 
 SETTINGS = {

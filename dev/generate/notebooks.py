@@ -91,8 +91,8 @@ def _is_progress(output: NotebookNode) -> bool:
     return bool(bar.search(output.get("data", {}).get("text/plain", "")))
 
 
-def execute(notebook: NotebookNode) -> NotebookNode:
-    """A copy of the notebook with the outputs of a fresh kernel.
+def execute(notebook: NotebookNode, **options: Any) -> NotebookNode:
+    """A copy of the notebook with the outputs of a fresh kernel; see `NotebookClient` for options.
 
     Raises:
         CellExecutionError: A cell raises.
@@ -107,7 +107,7 @@ def execute(notebook: NotebookNode) -> NotebookNode:
     with tempfile.TemporaryDirectory() as empty:
         resources = {"metadata": {"path": empty}}
         client = NotebookClient(
-            copy, timeout=CELL_TIMEOUT_S, kernel_name="python3", resources=resources
+            copy, timeout=CELL_TIMEOUT_S, kernel_name="python3", resources=resources, **options
         )
         client.execute(env=env)
     for before, cell in zip(notebook.cells, copy.cells, strict=True):
@@ -194,6 +194,22 @@ def compared(cell: NotebookNode) -> list[str]:
             lines += [f"{output.output_type}: {', '.join(sorted(output.data))}"]
             lines += output.data.get("text/plain", "").splitlines()
     return lines
+
+
+def compared_without_libraries(
+    committed: NotebookNode, cell: NotebookNode
+) -> tuple[list[str], list[str], str | None]:
+    """The expected and the found lines of a cell, and the missing library that stopped it, if any.
+
+    What the cell printed before it stopped must be right too. A table may be plain text.
+    """
+    needs = cell.outputs[-1].get("metadata", {}).get("needs") if cell.outputs else None
+    if needs:
+        cell = nbformat.from_dict({**cell, "outputs": cell.outputs[:-1]})
+    was, now = (
+        [line.replace("text/html, ", "") for line in compared(c)[1:]] for c in (committed, cell)
+    )
+    return was[: len(now)] if needs else was, now, needs
 
 
 def _merged(outputs: list[NotebookNode]) -> list[NotebookNode]:

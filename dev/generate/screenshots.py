@@ -222,7 +222,7 @@ def write_stills(browser: Any, prefixes: list[str]) -> None:
                 lite.printed(lite.run_cell(page, 0, cell.source))
                 if notebooks.has_tag(cell, "widget"):
                     widget = page.locator(".jp-OutputArea-output").last
-                    widget.locator("[data-node], img").first.wait_for()
+                    widget.locator("[data-node]").first.wait_for()
                     page.wait_for_timeout(1000)  # for the fonts and the first transition
                     width_px = round(widget.bounding_box()["width"])
                     notebooks.set_still(cell, widget.screenshot(), width_px)

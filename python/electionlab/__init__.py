@@ -27,6 +27,7 @@ A module is imported when one of its names is first used.
 """
 
 import importlib.util
+import sys
 
 import lazy_loader
 
@@ -39,6 +40,12 @@ __getattr__, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
 suggest_names(__name__)
+
+# Asking `_util.system` would load the engine, and double the time of this import.
+if sys.platform == "emscripten":  # noqa: TID251
+    from electionlab._util.optional import explain_missing_libraries
+
+    explain_missing_libraries()
 
 
 def _importable_names() -> list[str]:

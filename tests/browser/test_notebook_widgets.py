@@ -1,8 +1,7 @@
-"""Drags the controls of the course's notebooks in a real JupyterLab."""
+"""Drags the controls of the notebooks' widgets in a real JupyterLab."""
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any
 
@@ -10,15 +9,35 @@ from playwright.sync_api import Locator, expect
 
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
-from tests.support import ROOT
 
-
-def cell_of(number: str, call: str) -> str:
-    """The code of the notebook's cell that makes this call."""
-    (path,) = ROOT.glob(f"notebooks/{number}_*.ipynb")
-    cells = json.loads(path.read_text(encoding="utf-8"))["cells"]
-    (code,) = (text for cell in cells if call in (text := "".join(cell["source"])))
-    return f"import electionlab as el\n{code}"
+FREEZE = """
+import electionlab as el
+def freeze(pause_ms=400, fencing="none"):
+    lease, store = el.Lease(2, lease_ttl_ms=150), el.Resource(fencing=fencing)
+    cluster = el.Cluster(lease, seed=18, initial_leader=1, resource=store)
+    cluster.run(until=118)
+    cluster.pause(1, resume_after_ms=pause_ms)
+    cluster.run(until=800)
+    return f"Stale writes after {pause_ms} ms: {cluster.resource['stale']}.", cluster
+el.classroom.sliders(freeze, pause_ms=range(20, 601, 20), fencing=["none", "token", "odd"])
+"""
+NOTICE = """
+def notice(first="ada"):
+    bully = el.Bully(["ada", "bob", "cy", "dee", "eve"])
+    election = el.classroom.run_election(bully, noticed_by=first)
+    return f"{len(election.trace.messages('Election'))} messages", election.trace
+el.classroom.sliders(notice, ["Election"], first=["ada", "bob"])
+"""
+# Bully's leaders all have the same token.
+SPLIT = """
+def split(until=900):
+    cluster = el.Cluster(el.Bully(4), seed=1, initial_leader=4, resource=el.Resource())
+    cluster.run(until=100)
+    cluster.partition([1, 3], [2, 4])
+    cluster.run(until=until)
+    return f"{cluster.resource['stale']} stale writes", cluster
+el.classroom.sliders(split, until=[900])
+"""
 
 
 def drag(track: Locator, start: float, end: float) -> None:
@@ -33,8 +52,8 @@ def drag(track: Locator, start: float, end: float) -> None:
 
 
 def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_path: Path) -> None:
-    cells = cell_of("06", "el.classroom.sliders("), cell_of("04", "el.playground(")
-    notebook(tmp_path / "lesson.ipynb", *cells)
+    playground = "el.playground(el.Raft(3))"
+    notebook(tmp_path / "lesson.ipynb", FREEZE, NOTICE, SPLIT, playground)
     view = {"width": 1280, "height": 1000}
     with (
         jupyterlab(tmp_path) as address,
@@ -43,17 +62,33 @@ def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_
         page = watched.page
         open_notebook(page, address.format(file="lesson.ipynb"))
         run_cell(page, 0)
-        output = page.locator(".jp-OutputArea-output").first
-        expect(output).to_contain_text("one side elects")
-        first = output.locator("img").get_attribute("src")
-        drag(output.locator(".noUi-base").first, 0.5, 0)  # the quorum, from 4 to 2
-        expect(output).to_contain_text("2 votes to win: both sides elect")
-        expect(output.locator("img")).not_to_have_attribute("src", first)
+        figure = page.locator(".el-sliders").first
+        expect(figure).to_contain_text("after 400 ms: 1.")
+        expect(figure.locator(".el-stale")).to_have_count(1)
         watched.screenshot("notebook-sliders")
+        fencing = figure.get_by_role("slider", name="fencing")
+        fencing.fill("2")
+        expect(figure).to_contain_text("fencing='odd'")
+        expect(figure.locator(".el-lanes")).to_be_hidden()
+        fencing.fill("1")
+        expect(figure.locator(".el-refused")).to_be_visible()
+        drag(figure.get_by_role("slider", name="pause_ms"), 0.65, 0)
+        expect(figure).to_contain_text("after 20 ms: 0.")
+        expect(figure.locator(".el-stale, .el-refused")).to_have_count(0)
 
-        run_cell(page, 1)
-        expect(page.locator("[data-node]")).to_have_count(3)
+        for cell, marks in ((1, ".el-lane-arrow"), (2, ".el-stale")):
+            run_cell(page, cell)
+            figure = page.locator(".el-sliders").nth(cell)
+            counted = int(figure.locator(".el-outcome b").inner_text().split()[0])
+            figure.scroll_into_view_if_needed()
+            watched.screenshot(f"notebook-sliders-{cell}")
+            assert counted > 0
+            expect(figure.locator(marks)).to_have_count(counted)
+
+        run_cell(page, 3)
+        nodes = page.locator(".jp-OutputArea-output").last.locator("[data-node]")
+        expect(nodes).to_have_count(3)
         drag(page.get_by_role("slider", name="Nodes"), 0.25, 1)
-        expect(page.locator("[data-node]")).to_have_count(9)
+        expect(nodes).to_have_count(9)
         page.locator(".el-playground").scroll_into_view_if_needed()
         watched.screenshot("notebook-playground")

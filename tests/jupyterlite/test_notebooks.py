@@ -1,14 +1,12 @@
 """Runs every cell of every notebook in JupyterLite, and compares it with the committed output.
 
-A cell may stop only because it needs a library that this build of the site lacks, or a variable
-from such a cell. The report at the end lists those cells as NOTEBOOK[EXECUTION COUNT].
+A cell may stop only because it needs a library that this build of the site lacks. It must not
+fail. The report at the end lists those cells as NOTEBOOK[EXECUTION COUNT].
 """
 
 from __future__ import annotations
 
-import ast
 import json
-import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -45,29 +43,6 @@ def expected_in_a_browser(path: Path) -> nbformat.NotebookNode:
     return notebooks.execute(notebook) if shortened else notebook
 
 
-def assigned(source: str) -> set[str]:
-    """The names to which a cell gives a value."""
-    names = set()
-    for node in ast.walk(ast.parse(source)):
-        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
-            names.add(node.id)
-        elif isinstance(node, ast.alias | ast.FunctionDef):
-            names.add(getattr(node, "asname", None) or node.name)
-    return names
-
-
-def missing_library(error: nbformat.NotebookNode, undefined: dict[str, str]) -> str:
-    """The library whose absence explains an error. Any other error fails the test."""
-    if "ModuleNotFoundError" in error.ename:
-        for library in set(ONLY_IN_RELEASE) - packages():
-            if library in error.evalue:
-                return library
-    name = re.sub(r"^name '(\w+)' is not defined$", r"\1", error.evalue)
-    assert name in undefined, "\n".join(error.traceback)
-    assert name != "el", "no cell can run, because a missing library is imported before electionlab"
-    return undefined[name]
-
-
 @pytest.fixture(scope="module")
 def page(site: str, browser: Any) -> Iterator[Page]:
     """One kernel for all notebooks, because starting one takes longer than most notebooks."""
@@ -84,11 +59,13 @@ def execute(page: Page, source: str) -> list[nbformat.NotebookNode]:
             const request = kernel.requestExecute({ code, stop_on_error: false }), messages = [];
             window.done = null;
             request.onIOPub = ({ header, content }) => messages.push({ header, content });
-            request.done.then(() => window.done = JSON.stringify(messages));
+            request.done.then(({ content }) =>
+                window.done = JSON.stringify([content.status, messages]));
         }""",
         source,
     )
-    messages = json.loads(page.wait_for_function("window.done", polling=100).json_value())
+    status, messages = json.loads(page.wait_for_function("window.done", polling=100).json_value())
+    assert status == "ok", messages  # or else "Run All" would stop here
     kinds = ("stream", "display_data", "execute_result", "error")
     return [nbformat.v4.output_from_msg(m) for m in messages if m["header"]["msg_type"] in kinds]
 
@@ -98,7 +75,6 @@ def test_notebook_prints_its_committed_outputs_in_the_browser(
     path: Path, page: Page, browser: Any, record_property: Any
 ) -> None:
     chromium = browser.new_browser_cdp_session()
-    undefined: dict[str, str] = {}  # the library that stopped the cell which assigns each name
     expected, found = {}, {}
     assert execute(page, "%reset -f") == []
     for committed in expected_in_a_browser(path).cells:
@@ -109,12 +85,8 @@ def test_notebook_prints_its_committed_outputs_in_the_browser(
         cell.outputs = execute(page, cell.source)
         cpu_s = cpu_seconds(chromium) - began
         notebooks.drop_widgets(cell)
-        name, needs = f"{path.name[:2]}[{cell.execution_count}]", None
-        if cell.outputs and cell.outputs[-1].output_type == "error":
-            needs = missing_library(cell.outputs.pop(), undefined)
-            undefined |= dict.fromkeys(assigned(cell.source), needs)
-        found[name] = notebooks.compared(cell)
-        # What a cell printed before it stopped must be right too.
-        expected[name] = notebooks.compared(committed)[: len(found[name]) if needs else None]
+        name = f"{path.name[:2]}[{cell.execution_count}]"
+        expected[name], found[name], needs = notebooks.compared_without_libraries(committed, cell)
+        assert needs in {None, *ONLY_IN_RELEASE} - packages(), name
         record_property("cell", {"name": name, "cpu_s": cpu_s, "needs": needs})
     assert found == expected

@@ -2,8 +2,9 @@
 
 import functools
 import importlib
+import sys
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from electionlab._util import system
 
@@ -45,6 +46,24 @@ def require(library: str) -> None:
         else:
             message = f"this needs {library}: pip install {library}"
         raise ModuleNotFoundError(message, name=library) from None
+
+
+def explain_missing_libraries() -> None:
+    """Makes a notebook's cell that needs a missing optional library end with one line.
+
+    JupyterLite counts a cell as failed only if it shows a traceback, so "Run All" goes on.
+    """
+
+    def explain(shell: Any, kind: Any, error: Any, traceback: Any, tb_offset: Any = None) -> None:
+        library = (error.name or "").partition(".")[0]
+        if library not in EXTRAS or sys.modules.get(library):
+            shell.showtraceback((kind, error, traceback), tb_offset=tb_offset)
+            return
+        line = f"The rest of this cell needs {library}, which this site lacks. Go on with the next."
+        shell.display_pub.publish({"text/plain": line}, metadata={"needs": library})
+
+    if (ipython := sys.modules.get("IPython")) and (shell := ipython.get_ipython()):
+        shell.set_custom_exc((ModuleNotFoundError,), explain)
 
 
 def or_plain_text(render: Callable[[T], str]) -> Callable[[T], str | None]:

@@ -114,7 +114,12 @@ def list_of(item: Form[T], *, length: int | None = None, distinct: bool = False)
             said = re.split(r", and |,| and ", said)
         elif isinstance(said, (bytes, Mapping)) or not isinstance(said, Iterable):
             said = [said]
-        items = [item(each) for each in said]
+        items = []
+        for each in said:
+            items.append(item(each))
+            # As a list of lists, [1, 2] could mean [[1, 2]] or [[1], [2]].
+            if isinstance(items[-1], list) and isinstance(each, (str, numbers.Number)):
+                raise _wrong_form_error(each, "a list")
         if length is not None and len(items) != length:
             raise ValueError(f"the length of {short(items)} is {len(items)}, not {length}")
         for place, each in enumerate(items):

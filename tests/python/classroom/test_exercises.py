@@ -15,6 +15,7 @@ import pytest
 
 import electionlab as el
 from electionlab import exercises
+from electionlab.exercises import forms
 from tests.support import ROOT
 
 SOLUTIONS = ROOT / "docs/teaching/solutions"
@@ -52,7 +53,7 @@ def failing(*_: object) -> None:
 #: No exercise can mean any of these.
 MALFORMED = [
     "",
-    "1,2,4",
+    "1,2,x",
     "1 2 4",
     "S9 leader term=7",
     "S1 leeder term=7",
@@ -80,7 +81,7 @@ MALFORMED = [
     el.Raft,
     el.Raft(2),
     el.Bully(5),
-    el.actions.crash(1),
+    el.actions.crash(99),
     [el.actions.crash(99)],
     [el.actions.cut(1, 99)],
     el.actions.partition([1], [99]),
@@ -90,7 +91,7 @@ MALFORMED = [
     np.zeros((2, 2)),
     lambda: None,
     lambda *_: None,
-    lambda *_: "yes",
+    lambda *_: "maybe",
     failing,
 ]
 
@@ -191,7 +192,7 @@ def test_a_wrong_answer_shows_the_run_that_refutes_it(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     exercises.check(name, REFUTED[name])
-    verdict, *run, hint = capsys.readouterr().out.splitlines()
+    verdict, hint, *run = capsys.readouterr().out.splitlines()
     assert verdict.startswith(f"{name}: not yet: ")
     assert run
     assert hint.startswith("hint 1 of ")
@@ -215,6 +216,35 @@ def test_a_recovery_that_never_ends_is_not_given_a_time(name: str) -> None:
     judgement = exercises.judge(name, el.Raft(5, election_timeout_ms=(150, 150)))
     assert "more than" in judgement.why
     assert judgement.run.leader is None
+
+
+@pytest.mark.parametrize(
+    ("form", "answers", "meaning"),
+    [
+        (forms.truth, ["No", "false"], False),
+        (forms.number(), ["283", "283.0 ms"], 283),
+        (forms.nodes(5), [3, "3", "Node 3"], [3]),
+        (forms.nodes(5), ["1, 2 and 4", "1,2,4"], [1, 2, 4]),
+        (forms.name(["pre_vote"]), ["PreVote", "pre-vote"], "pre_vote"),
+        (forms.range_ms, [[40, 80], range(40, 80), "40-80", "40 to 80 ms"], (40, 80)),
+        (forms.action("crash"), [2], el.actions.crash(2)),
+        (forms.action("cut"), [(1, 2)], el.actions.cut(1, 2)),
+        (
+            forms.action("partition"),
+            [[[1], [2, 3]], ((1,), {2, 3})],
+            el.actions.partition([1], [2, 3]),
+        ),
+    ],
+)
+def test_natural_forms_of_an_answer_mean_the_same(
+    form: forms.Form[object], answers: list[object], meaning: object
+) -> None:
+    assert [form(answer) for answer in answers] == [meaning] * len(answers)
+
+
+def test_a_flat_list_is_not_taken_for_groups() -> None:
+    with pytest.raises(ValueError, match="not a list"):
+        forms.action("partition")([1, 2])
 
 
 def test_a_forbidden_fault_cannot_be_hidden_in_another_action() -> None:

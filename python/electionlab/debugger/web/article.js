@@ -24,8 +24,16 @@ class Excerpt extends RunAnimation {
         for (const part of parts) this.add(part);
         this.leaders = this.about.topology.order
             .filter((n) => this.states.at(-1).nodes[n].role === "leader");
-        this.writes = this.rows.filter((row) => row.kind === "deliver" &&
-            row.message_kind === "Write").map((row) => this.writeOf(row));
+        const rowsOf = (kind, message) =>
+            this.rows.filter((row) => row.kind === kind && row.message_kind === message);
+        this.takeovers = rowsOf("send", "TakeOverReply");
+        // A write that the resource has not answered yet has no outcome to show.
+        const replies = rowsOf("send", "WriteReply");
+        this.writes = rowsOf("deliver", "Write").flatMap((row) => {
+            const reply = replies.find(({ step, fields: { job, takeover } }) =>
+                step >= row.step && job === row.fields.job && takeover === row.fields.takeover);
+            return reply ? [this.writeOf(row, reply)] : [];
+        });
         this.computePace();
     }
 
@@ -41,14 +49,16 @@ class Excerpt extends RunAnimation {
     }
 
     // The life of a write, from the start of its job to its arrival at the resource.
-    writeOf({ step, node, peer, message, time_ns: ns, fields: { token } }) {
+    writeOf({ step, node, peer, message, time_ns: ns, fields: { token, takeover } }, reply) {
         const sends = this.rows.filter((row) => row.kind === "send"), { states } = this;
         const sent = sends.find((row) => row.message === message).step;
         const works = (i) => "write" in states[i].nodes[peer].timers;
         const begun = states.findLastIndex((_, i) => i && i < sent && works(i) && !works(i - 1));
-        return { from: peer, to: node, token, begun: states[begun].now, sent: states[sent].now,
-            at: ns / 1e6, isStale: token < states[step - 1].nodes[node].epoch,
-            accepted: sends.find((row) => row.step === step).fields.accepted };
+        // The tokens cannot tell which write is stale, because two leaders may have the same one.
+        const isStale = this.takeovers.some((row) =>
+            row.step <= reply.step && row.fields.takeover > takeover);
+        return { from: peer, to: node, token, begun: states[begun < 0 ? sent : begun].now,
+            sent: states[sent].now, at: ns / 1e6, isStale, accepted: reply.fields.accepted };
     }
 
     // Divides the time into the periods in which `key(node n)` stays the same.
@@ -118,11 +128,17 @@ const OUTCOMES = {
 // The timeline of a figure has a lane for each node, and its time runs evenly. So the whole run is
 // visible at once, and the reader sees what the slider moves.
 function drawLanes(svg, run, width) {
-    const { about } = run, members = about.topology.order, hasWrites = run.writes.length > 0;
-    // The resource lies between its writers, so that no write crosses a lane.
-    const order = hasWrites ? [about.members + 1, members[0], about.actors, ...members.slice(1)]
-        : members;
-    const left = hasWrites ? 64 : 50, high = hasWrites ? 41 : Math.min(132 / order.length, 40);
+    const { about } = run, members = about.topology.order, resource = run.takeovers[0]?.node;
+    const services = about.labels.map((_, i) => i + 1).slice(about.members);
+    const order = [...services.filter((n) => n !== resource), ...members];
+    // The resource lies between its writers, so that few writes cross a lane.
+    const writer = order.findIndex((n) => run.takeovers.some((row) => row.peer === n));
+    if (resource) order.splice(writer + 1, 0, resource);
+    const nameOf = (n) => (n > about.members ? about.kinds[n - 1].replace(/.*manager/, "lease")
+        : `${about.labelWord === "number" ? "node " : ""}${about.shortName(n, 9)}`);
+    const left = 8 + 7 * Math.max(...order.map((n) => nameOf(n).length));
+    const hasArrows = run.arrowKinds.length > 0;
+    const high = resource || hasArrows ? 41 : clip(132 / order.length, 14, 40);
     const half = Math.min(high / 2 - 1.5, 10), base = high * order.length + 2;
     const x = (t) => left + ((width - left) * t) / run.end;
     const y = (n) => high * (order.indexOf(n) + 0.5);
@@ -140,28 +156,46 @@ function drawLanes(svg, run, width) {
     });
     const holders = (n) => run.periods(n, (node) => node.leader)
         .map(({ node: { leader }, ...period }) =>
-            leader && bar(n, period, "held", `held by node ${leader}`, `node ${leader}`));
-    const takenOver = (n) => run.periods(n, (node) => node.epoch > 1).slice(1)
-        .map((period) => bar(n, period, "held"));
-    const lanes = order.flatMap((n) => {
-        const isManager = n > about.members && n < about.actors;
-        return [draw("path", { class: "el-lane-line", d: `M${left} ${y(n)}H${width}` }),
-            draw("text", { y: y(n) + 4,
-                text: isManager ? "lease" : n > about.members ? about.kinds[n - 1] : `node ${n}` }),
-            ...(isManager ? holders(n) : n > about.members ? takenOver(n) : member(n))];
+            leader && bar(n, period, "held", `held by ${nameOf(leader)}`, nameOf(leader)));
+    const takenOver = (n) => run.takeovers.filter((row) => row.fields.takeover > 1).slice(0, 1)
+        .map((row) => bar(n, { from: row.time_ns / 1e6, to: run.end }, "held"));
+    const lanes = order.flatMap((n) => [
+        draw("path", { class: "el-lane-line", d: `M${left} ${y(n)}H${width}` }),
+        draw("text", { y: y(n) + 4, text: nameOf(n) }),
+        ...(n === resource ? takenOver(n) : n > about.members ? holders(n) : member(n))]);
+    const walls = run.cuts.flatMap(({ at, sides }, i) => {
+        const side = (n) => sides.findIndex((nodes) => nodes.includes(n));
+        const split = sides ? order.filter((n) => side(n) >= 0) : [];
+        return split.filter((n, k) => k && side(n) !== side(split[k - 1])).map((n) =>
+            draw("path", { class: "el-wall",
+                d: `M${x(at)} ${y(n) - high / 2}H${x(run.cuts[i + 1]?.at ?? run.end)}` }));
     });
-    const walls = run.cuts.filter(({ sides }) => sides).map(({ at, sides: [near] }) =>
-        draw("path", { class: "el-wall", d: `M${x(at)} ${y(near.at(-1)) + high / 2}H${width}` }));
+    const sentAt = new Map(run.rows.filter((row) => row.kind === "send")
+        .map((row) => [row.message, row.time_ns]));
+    const arrows = run.rows.filter((row) => ["deliver", "drop"].includes(row.kind) &&
+        run.arrowKinds.includes(row.message_kind)).map((row) => {
+        const p = { x: x((sentAt.get(row.message) ?? row.time_ns) / 1e6), y: y(row.peer) };
+        const q = { x: x(row.time_ns / 1e6), y: y(row.node) };
+        return draw("path", { class: `el-lane-arrow el-lane-${row.kind}`, d: linkPath(p, q, 7) });
+    });
+    const lastStale = run.writes.findLast((write) => write.isStale);
+    // Where the tokens of one writer would overlap, only a stale write shows its own.
+    const isCrowded = run.writes.filter((write, i) => run.writes[i + 1]?.from === write.from &&
+        x(run.writes[i + 1].at) - x(write.at) < 16).length > 2;
     const writes = [...run.writes].sort((a, b) => a.isStale - b.isStale).map((write) => {
         const { from, to, begun, sent, at, token, isStale, accepted } = write;
         const way = Math.sign(y(to) - y(from)), edge = y(from) + way * (half + 3);
         const cy = y(to) - 7 * way; // two writes that arrive together both stay visible
         const look = !accepted ? "el-refused" : isStale ? "el-stale" : "";
+        const isDot = isCrowded && !look, hasRoom = x(at) + 170 < width;
         return draw("g", { class: `el-write ${look}` },
             draw("path", { class: "el-job", d: `M${x(begun)} ${edge}H${x(sent)}` }),
             draw("path", { d: `M${x(sent)} ${edge}L${x(at)} ${cy}` }),
-            draw("circle", { cx: x(at), cy, r: 8.5 }),
-            draw("text", { x: x(at), y: cy + 4, text: token }),
+            draw("circle", { cx: x(at), cy, r: isDot ? 3.5 : 8.5 }),
+            isDot ? null : draw("text", { x: x(at), y: cy + 4, text: token }),
+            write !== lastStale ? null : draw("text", { class: "el-stale-words",
+                x: Math.max(x(at) + (hasRoom ? 96 : -90), 76), y: cy - 3 * way + 4,
+                text: `stale write ${accepted ? "accepted" : "refused"}` }),
             accepted ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
                 class: "el-refusal" }));
     });
@@ -173,14 +207,16 @@ function drawLanes(svg, run, width) {
     const beats = run.rows.filter((row) => row.kind === "deliver" && row.sign === "beat")
         .map((row) => draw("circle",
             { class: "el-heard", cx: x(row.time_ns / 1e6), cy: y(row.node), r: 2 }));
-    const step = [50, 100, 200, 500].find((ms) => x(ms) - left > 52), ticks = [];
-    for (let t = 0; x(t) < width - 22; t += step) {
+    const least = (52 * run.end) / Math.max(width - left, 52), ticks = [];
+    const step = [1, 2, 5, 10].map((k) => k * 10 ** Math.max(Math.floor(Math.log10(least)), 0))
+        .find((ms) => ms > least);
+    for (let t = 0; t < run.end && x(t) < width - 22; t += step) {
         ticks.push(draw("path", { class: "el-axis", d: `M${x(t)} ${base}v4` }),
             draw("text", { class: "el-ms", x: x(t), y: base + 17, text: t ? t : "0 ms" }));
     }
     svg.setAttribute("height", base + 22);
     svg.parentNode.style.setProperty("--el-names", `${left}px`);
-    clear(svg, ...lanes, ...beats, ...walls, ...writes, ...votes, ...ticks,
+    clear(svg, ...lanes, ...arrows, ...beats, ...walls, ...writes, ...votes, ...ticks,
         draw("path", { class: "el-axis", d: `M${left} ${base}H${width}` }));
 }
 
