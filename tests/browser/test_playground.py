@@ -15,6 +15,7 @@ import pytest
 from playwright.sync_api import expect
 
 import electionlab as el
+from electionlab.classroom.playgrounds import BUGS, COMMON_PROTOCOLS
 from tests.browser.pages import Watched
 from tests.browser.views import caption, download, expect_event, expect_role, expect_text
 
@@ -135,6 +136,7 @@ def test_every_protocol_gives_the_numbers_of_a_sweep_with_random_settings(
         menu = page.get_by_label("Protocol")
         names = menu.locator("option").evaluate_all("all => all.map((one) => one.value)")
         assert set(names) >= set(el.protocols.PROTOCOLS)
+        assert tuple(names[:6]) == COMMON_PROTOCOLS
         for name in names:
             menu.select_option(name)
             # The first slider is the timeout, if the protocol has one.
@@ -189,6 +191,35 @@ def test_on_a_phone_a_student_splits_the_network_and_a_reload_loses_nothing(
         assert saved.stat().st_size < 1_000_000
         page.goto(f"{saved.as_uri()}#event={cluster.event_count}")
         expect_event(page, cluster.event_count)
+        assert not watched.errors
+
+
+def test_on_a_phone_the_first_screen_has_the_sliders_and_the_histogram(
+    browser: Any, playground: str
+) -> None:
+    with Watched(browser, viewport={"width": 375, "height": 667}) as watched:
+        page = watched.page
+        page.goto(playground)
+        finished(page)
+        for part in page.locator(".el-histogram, .el-slide").all():
+            expect(part).to_be_in_viewport(ratio=1)
+
+
+@pytest.mark.parametrize("name", BUGS)
+def test_choosing_a_bug_opens_the_run_of_the_museum_and_a_reload_keeps_it(
+    browser: Any, playground: str, tmp_path: Path, name: str
+) -> None:
+    exhibit = el.museum.EXHIBITS[name]
+    with Watched(browser, **LAPTOP) as watched:
+        page = watched.page
+        page.goto(f"{playground}#protocol={exhibit.broken.name}")
+        page.get_by_label("Planted bug").select_option(exhibit.flag)
+        page.wait_for_url(re.compile("example"))
+        page.reload()
+        expect_text(page, ".el-about-bug", exhibit.title)
+        assert saved_run(page, tmp_path / "run.jsonl").hash == in_python(page)["cluster"].trace.hash
+        page.click(".el-about-bug button")
+        expect(page.locator(".el-simple [data-node]")).to_have_count(5)
         assert not watched.errors
 
 

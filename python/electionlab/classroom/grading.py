@@ -405,8 +405,7 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="two_leaders",
-            title="Raft as in the paper, without CheckQuorum: make two leaders act at once for "
-            "100 ms, with one fault.",
+            title="Raft: make two nodes lead at the same time for 100 ms. Use one fault.",
             protocol="raft",
             goals={"two_leaders_at_once": {"at_least_ms": 100.0}},
             faults_at_most=1,

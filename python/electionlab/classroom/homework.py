@@ -104,6 +104,9 @@ def _playground_data(task: Task) -> dict[str, Any]:
     if "mutations" in free:
         free.remove("mutations")
         controls.append("bugs")
+        # The task allows every bug, and an example would give its solution away.
+        about = next(one for one in protocol.about["options"] if one["name"] == "mutations")
+        described["bugs"] = {bug: {} for bug in about["choices"]}
     if task.own_network:
         controls += ["delay", "loss"]
     menus = {name: values for name in free if len(values := _menu_values(protocol, name)) > 1}

@@ -8,6 +8,7 @@ trials.
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
 import warnings
@@ -16,10 +17,11 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.cluster.cluster import Cluster
-from electionlab.debugger.page import name_of, page_of, write_page
-from electionlab.debugger.session import places_of
+from electionlab.debugger.page import SavedRun, name_of, page_of, write_page
+from electionlab.debugger.session import Session, places_of
 from electionlab.experiments import heartbeat_interval_of, worst_link
 from electionlab.model.network import Network, Resource
+from electionlab.museum import EXHIBITS
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, own_policy
 from electionlab.sweeps.points import Base, canonical, make_points
 
@@ -30,6 +32,18 @@ if TYPE_CHECKING:
 CONTROLS = ("protocol", "nodes", "timeout", "delay", "loss", "seed", "bugs")
 #: More nodes would not be readable on a phone.
 MAX_NODES = 9
+#: The protocols that most courses teach, which the menu lists first.
+COMMON_PROTOCOLS = ("raft", "bully", "ring", "paxos", "zk_recipe", "lease")
+#: The museum's exhibits that the menu of bugs offers, with their labels. Each does harm in the
+#: default 1,000 elections. Most other bugs need an option or a fault that those elections lack.
+BUGS = {
+    "double-vote": "Nodes vote twice",
+    "vote-cleared-by-leader": "A heartbeat erases the vote",
+    "ring-no-second-round": "The winner is not announced",
+    "ring-waits-for-the-dead": "Crashed nodes are not skipped",
+    "paxos-own-value": "Proposers keep their value",
+    "paxos-silent-promise": "Promises omit the value",
+}
 
 # The option that the control "timeout" sets. It is the first of these that a protocol has.
 _TIMEOUT_LABELS = {
@@ -86,7 +100,7 @@ def playground(
     from electionlab.debugger.widget import PageWidget
 
     title = f"A playground: {data['protocols'][0]['title']}"
-    return PageWidget(title, page_of(title, [], data={"playground": data}))
+    return PageWidget(title, _page(title, data))
 
 
 def write_playground(
@@ -107,7 +121,21 @@ def write_playground(
     """
     target = path_of("path", path)
     data = playground_data(protocol, network=network, seed=seed, controls=controls)
-    write_page(target, page_of("The playground of electionlab", [], data={"playground": data}))
+    write_page(target, _page("The playground of electionlab", data))
+
+
+def _page(title: str, data: dict[str, Any]) -> str:
+    runs = [_example(bug["run"]) for each in data["protocols"] for bug in each["bugs"].values()]
+    return page_of(title, runs, data={"playground": data})
+
+
+@functools.cache
+def _example(name: str) -> SavedRun:
+    """Returns the shortest run in which the bug of an exhibit does harm."""
+    cluster = EXHIBITS[name].run().run.cluster()
+    cluster.seek(0)
+    title = f"{BUGS[name]}: an example with {cluster.protocol.nodes} nodes"
+    return Session(cluster, by_hand=True).saved(title, name)
 
 
 def playground_data(
@@ -146,6 +174,7 @@ def playground_data(
         "title": "Playground",
         "seed": str(whole_number("seed", seed, 0, 2**63 - 1)),
         "controls": list(controls),
+        "common": COMMON_PROTOCOLS,
         "protocols": [_describe_protocol(each, network, controls) for each in protocols],
     }
 
@@ -218,7 +247,11 @@ def _describe_protocol(
             for nodes, (variant, point) in sizes.items()
         },
         "timeout": timeout,
-        "bugs": options.get("mutations", {}).get("choices", []),
+        "bugs": {
+            EXHIBITS[name].flag: {"label": label, "sentence": EXHIBITS[name].title, "run": name}
+            for name, label in BUGS.items()
+            if "bugs" in controls and EXHIBITS[name].broken.name == protocol.name
+        },
     }
 
 

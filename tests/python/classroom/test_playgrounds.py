@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.classroom.playgrounds import playground_data
+from electionlab.classroom.playgrounds import BUGS, playground_data
 
 
 @pytest.mark.parametrize(
@@ -24,6 +24,21 @@ from electionlab.classroom.playgrounds import playground_data
 def test_a_bad_argument_is_named(arguments: dict[str, Any], said: str) -> None:
     with pytest.raises(ValueError, match=said):
         el.playground(**arguments)
+
+
+@pytest.mark.parametrize("name", BUGS)
+def test_every_offered_bug_does_harm_in_the_default_elections(name: str) -> None:
+    exhibit = el.museum.EXHIBITS[name]
+    cls = el.protocols.PROTOCOLS[exhibit.broken.name]
+
+    def harmed(mutations: list[str]) -> bool:
+        # An unfinished trial is expensive, and most of the ring's trials are unfinished.
+        trials = 5 if cls.name == "ring" else 200
+        sweep = el.sweep(cls(5).replace(mutations=mutations), trials=trials, seed=7)
+        return bool(sweep.column("violated").any() or sweep.column("censored").any())
+
+    assert harmed([exhibit.flag])
+    assert not harmed([])
 
 
 def test_the_slider_of_nodes_offers_only_sizes_that_fit_the_options() -> None:

@@ -32,6 +32,9 @@ class Playground {
         Object.assign(this, { root, page, data, address });
         this.settings = this.settingsIn(address ?? new Address(""));
         this.trial = address?.number("trial", 0, TRIALS - 1, null, { whole: true }) ?? null;
+        this.showsExample = Boolean(address?.read("example", "1, with a bug from the menu",
+            (text) => (text === "1" && this.bug?.run) || undefined, false));
+        this.aboutBug = make("p", { class: "el-about-bug" });
         this.stage = make("div", { class: "el-stage" });
         this.controls = make("div", { class: "el-controls" });
         this.code = make("code", {});
@@ -57,8 +60,11 @@ class Playground {
     async start() {
         const { address } = this;
         this.buildControls();
-        if (this.trial !== null || address?.get("elections")) this.showMany();
+        // On a phone the run is below the sliders, so the histogram has to show their effect.
+        const phone = matchMedia("(max-width: 760px)").matches;
+        if (phone || this.trial !== null || address?.get("elections")) this.showMany();
         await this.openRun(address);
+        if (["trial", "example", "actions"].some((part) => address?.get(part))) this.scrollToRun();
         if (address) this.updateAddress = keepAddress(this.frame, () => this.runParts);
         // The browser optimises the engine while it runs, so some trials speed up the first click.
         if (this.many.querySelector(".el-run-many:not(.el-save)") && !this.runner) {
@@ -82,6 +88,10 @@ class Playground {
 
     get protocol() {
         return this.data.protocols.find(({ name }) => name === this.settings.protocol);
+    }
+
+    get bug() {
+        return this.protocol.bugs[this.settings.bugs];
     }
 
     // Returns the settings that an address names. Those that it leaves out have their defaults.
@@ -110,7 +120,8 @@ class Playground {
             loss: read("loss", `a percentage from 0 to ${loss.at(-1)}`,
                 (text) => numberIn(text, 0, loss.at(-1), false), initial.loss),
             seed: address.read("seed", `a whole number up to ${MAX_SEED}`, seedIn, BigInt(seed)),
-            bugs: oneOf("bugs", [...new Set([initial.bugs, "", ...bugs])], initial.bugs),
+            bugs: oneOf("bugs", [...new Set([initial.bugs, "", ...Object.keys(bugs)])],
+                initial.bugs),
         };
     }
 
@@ -123,6 +134,7 @@ class Playground {
             parts[name] = Array.isArray(value) ? value.join("-") : value;
         }
         if (this.histogram) parts.elections = TRIALS;
+        if (this.showsExample) parts.example = 1;
         return trial === null ? parts : { ...parts, trial };
     }
 
@@ -164,9 +176,9 @@ class Playground {
     buildControls() {
         const { settings, protocol: { sizes, timeout, bugs, initial } } = this;
         const to = (name) => (value) => this.change(name, value);
+        const flags = [...new Set(["", initial.bugs, ...Object.keys(bugs)])];
         const builders = {
-            protocol: () => menuControl("Protocol", this.data.protocols.map((p) =>
-                [p.name, p.title]), settings.protocol, to("protocol")),
+            protocol: () => this.protocolMenu(),
             timeout: () => timeout && (timeout.limits
                 ? rangeControl(timeout.title, timeout.limits, settings.timeout, to("timeout"))
                 : sliderControl(timeout.title, timeout.values, duration, settings.timeout,
@@ -177,19 +189,45 @@ class Playground {
                 widened(DELAY_MS, initial.delay), settings.delay, to("delay")),
             loss: () => sliderControl("Lost messages", including(LOSS_PERCENT, settings.loss),
                 (percent) => `${percent}\u00a0%`, settings.loss, to("loss")),
-            bugs: () => bugs.length && menuControl("Planted bug",
-                [...new Set(["", initial.bugs, ...bugs])].map((bug) =>
-                    [bug, bug.replaceAll("_", " ").replaceAll(",", ", ") || "none"]),
-                settings.bugs, to("bugs")),
+            bugs: () => flags.length > 1 && make("div", {}, menuControl("Planted bug",
+                flags.map((flag) => [flag, bugs[flag]?.label ??
+                    (flag.replaceAll("_", " ").replaceAll(",", ", ") || "none")]),
+                settings.bugs, to("bugs")), this.aboutBug),
             seed: () => seedControl("Seed", settings.seed, to("seed")),
         };
         clear(this.controls, ...Object.entries(builders)
             .map(([name, build]) => this.data.controls.includes(name) && build()));
     }
 
+    protocolMenu() {
+        const { protocols, common } = this.data;
+        const group = (label, members) => make("optgroup", { label }, ...members.map((p) =>
+            make("option", { value: p.name, text: p.title, selected: p === this.protocol })));
+        return control("Protocol", null, make("select",
+            { "aria-label": "Protocol", onchange: (e) => this.change("protocol", e.target.value) },
+            group("Start here", common.map((name) => protocols.find((p) => p.name === name))),
+            group("More protocols", protocols.filter(({ name }) => !common.includes(name)))));
+    }
+
+    describeBug() {
+        const { bug, showsExample } = this;
+        if (!bug?.run) return clear(this.aboutBug);
+        return clear(this.aboutBug, `${bug.sentence}. `,
+            this.link(showsExample ? "Run it with your settings" : "Watch an example", async () => {
+                this.showsExample = !showsExample;
+                this.trial = null;
+                this.histogram?.mark(null);
+                await this.openRun();
+                this.aboutBug.querySelector("button")?.focus({ preventScroll: true });
+                this.scrollToRun();
+            }));
+    }
+
     change(name, value) {
         this.settings = { ...this.settings, [name]: value };
         this.trial = null;
+        this.showsExample = name === "bugs" && Boolean(this.bug?.run);
+        if (this.showsExample) this.scrollToRun();
         if (name === "protocol") {
             // The network and the seed stay, so that two protocols can be compared.
             const { sizes, initial } = this.protocol, { nodes } = this.settings;
@@ -236,16 +274,27 @@ class Playground {
         });
     }
 
+    // Returns the source of the museum's run for the chosen bug.
+    sourceOfExample() {
+        const { page, bug } = this;
+        return new SavedSource(page, page.runs.find((run) => run.dataset.name === bug.run));
+    }
+
+    scrollToRun() {
+        this.stage.scrollIntoView({ block: "nearest" });
+    }
+
     // Starts the run that the settings describe. An address adds its actions and its moment.
     async openRun(address = null) {
         clearTimeout(this.restarting);
         const turn = this.turn = {}, { frame, protocol, trial } = this;
         const parts = this.parts();
+        this.describeBug();
         this.showCode();
         this.root.querySelector(".el-notice")?.remove(); // it was about the previous run
         try {
-            const source =
-                trial === null ? this.sourceOf(protocol.title) : await this.sourceOfTrial(trial);
+            const source = this.showsExample ? this.sourceOfExample()
+                : trial === null ? this.sourceOf(protocol.title) : await this.sourceOfTrial(trial);
             if (turn !== this.turn) return;
             this.runParts = parts; // they must change together with the run and its actions
             // The outcome in a trial's title no longer holds once the reader has acted.
@@ -268,8 +317,9 @@ class Playground {
         this.runner ??= new TrialRunner(this.page);
         this.histogram = new Histogram(this.runner, async ({ number }) => {
             this.histogram.mark(this.trial = number);
+            this.showsExample = false;
             await this.openRun();
-            this.stage.scrollIntoView({ block: "nearest", behavior: "smooth" });
+            this.scrollToRun();
         });
         this.histogram.mark(this.trial);
         clear(this.many, this.histogram.root);
@@ -291,8 +341,9 @@ class Playground {
             "import electionlab as el", `protocol = ${protocol}`,
             `network = el.Network(${keywords(link).join(", ")})`,
             this.histogram && `sweep = el.sweep(${shared})`,
-            `cluster = ${this.trial === null ? `el.Cluster(${shared})`
-                : `sweep.cluster(trial=${this.trial})`}`,
+            `cluster = ${this.showsExample ? `el.museum.run("${this.bug.run}").run.cluster()`
+                : this.trial === null ? `el.Cluster(${shared})`
+                    : `sweep.cluster(trial=${this.trial})`}`,
         ].filter(Boolean).join("\n");
         this.code.parentNode.hidden = !initial.delay || links.length > 0;
     }

@@ -262,7 +262,8 @@ class SimpleView {
             () => this.open(this.chapter + 1)];
         if (last && this.chapter > 0) return ["Start again", () => this.open(0)];
         const leads = Object.keys(leader.nodes).find((n) => leader.nodes[n].role === "leader");
-        if (this.suggests("crash") && leads && (!this.story || last)) return ["Crash the leader",
+        const offersCrash = this.suggests("crash") && !this.source.isHomework;
+        if (offersCrash && leads && (!this.story || last)) return ["Crash the leader",
             () => this.toggleCrash(Number(leads))];
         if (last && animation.complete) return ["Start again",
             () => { this.seconds = 0; this.play(true); }];
@@ -292,11 +293,11 @@ class SimpleView {
     }
 
     // Lets the reader choose the nodes to cut off. It suggests the largest minority that has the
-    // leader, because that shows the most.
+    // leader, because that shows the most. In homework, that choice is the student's task.
     beginSplit() {
         const { order } = this.about.topology, { nodes } = this.animation.stateAt(this.t);
         const first = Math.max(order.findIndex((n) => nodes[n].role === "leader"), 0);
-        const size = Math.max((order.length - 1) >> 1, 1);
+        const size = this.source.isHomework ? 0 : Math.max((order.length - 1) >> 1, 1);
         this.play(false);
         this.choose(new Set([...order, ...order].slice(first, first + size)));
         this.main.focus();
