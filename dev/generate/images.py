@@ -2,7 +2,7 @@
 """Redraws the images in docs/images that have no script of their own.
 
     python dev/generate/images.py [readme] [runs] [cases] [checker] [measured] [reproductions]
-                                  [compare]
+                                  [compare] [first_page]
 
 Without arguments it draws all of them. See also gallery.py, report_images.py, screenshots.py and
 bench/accuracy/calibration.py.
@@ -23,6 +23,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
 import advice_accuracy
 import published
+from matplotlib.figure import Figure
 from PIL import Image
 
 import electionlab as el
@@ -56,6 +57,16 @@ def example(page: str, containing: str) -> dict[str, Any]:
 def readme() -> None:
     keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot(zoom=True))
     keep("timeouts", example("../README.md", "timeouts.png")["ax"])
+
+
+def first_page() -> None:
+    """The README's two examples, with so few marks that they can be read on a phone."""
+    trace = example("../README.md", "el.Cluster(")["cluster"].trace
+    election = trace.plot(ax=Figure((5.4, 2.7)).subplots(), zoom=True, kinds=["RequestVote", "VoteReply"])
+
+    variables = example("../README.md", "timeouts.png")
+    p99_ms = variables["result"].summary()
+    print(p99_ms, [x for x in dir(variables["result"]) if x[0]!="_"], p99_ms.columns)
 
 
 def runs() -> None:
@@ -114,7 +125,7 @@ def compare() -> None:
 
 
 if __name__ == "__main__":
-    functions = (readme, runs, cases, checker, measured, reproductions, compare)
+    functions = (readme, first_page, runs, cases, checker, measured, reproductions, compare)
     groups = {f.__name__: f for f in functions}
     for wanted in sys.argv[1:] or groups:
         if wanted not in groups:

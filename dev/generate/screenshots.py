@@ -25,7 +25,7 @@ from typing import Any
 
 import nbformat
 import notebooks
-from PIL import Image, ImageOps
+from PIL import Image, ImageChops, ImageOps
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
@@ -161,8 +161,9 @@ def write_playground(browser: Any) -> None:
 def write_thumbnail(page: Any, selector: str, name: str, size: tuple[int, int]) -> None:
     """Saves a picture of an element, padded to ``size`` so that the cards in a row line up."""
     shot = Image.open(io.BytesIO(page.locator(selector).screenshot(animations="disabled")))
-    padded = ImageOps.pad(shot, size, color=shot.getpixel((0, 0))).convert("RGB")
-    small = padded.quantize(128, Image.Quantize.FASTOCTREE)
+    paper = shot.getpixel((0, 0))
+    drawn = ImageChops.difference(shot, Image.new(shot.mode, shot.size, paper)).getbbox()
+    small = ImageOps.pad(shot.crop(drawn), size, color=paper).quantize(256)
     small.save(DOCS / "thumbnails" / f"{name}.png", optimize=True)
 
 

@@ -50,7 +50,7 @@ templates_path = ["templates"]
 
 #: The theme's colours that each colour of the live pages replaces.
 COLOURS = {
-    "paper": ["background-primary", "sidebar-background"],
+    "paper": ["background-primary", "sidebar-background", "sidebar-search-background"],
     "ink": ["foreground-primary", "sidebar-link-text--top-level"],
     "soft-ink": ["foreground-secondary", "foreground-muted"],
     "line": ["background-border"],
@@ -70,7 +70,7 @@ def theme(selector: str) -> dict[str, str]:
 html_theme_options = {
     "light_css_variables": theme(".el-frame") | {"picture-blend": "darken"},
     "dark_css_variables": theme(".el-frame.el-dark")
-    | {"picture-blend": "lighten", "picture-filter": "invert(1) hue-rotate(180deg)"},
+    | {"picture-blend": "screen", "picture-filter": "brightness(1.035) invert(1) hue-rotate(180deg)"},
 }
 
 nb_execution_mode = "off"  # the tests run the notebooks; the site shows what they printed
@@ -255,9 +255,10 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
         if "el.exercises.check(" in cell[0].astext():
             cell[1:] = []
             purpose = "check your answer"
-        elif "el.classroom.sliders(" in cell[0].astext():
-            del cell[1][0]  # the caption, which tells the reader to run the cell
-            purpose = "drag the sliders. This page shows only a picture of them"
+        elif "widget" in cell["cell_metadata"].get("tags", ()) and not isinstance(cell[-1], nodes.raw):
+            for outputs in cell[1:]:
+                del outputs[0]  # the caption, which tells the reader to run the cell
+            purpose = "try this figure. This page shows only a picture of it"
         else:
             continue
         cell.parent.insert(cell.parent.index(cell) + 1, invitation(purpose))
@@ -346,8 +347,8 @@ def setup(app: Any) -> None:
     app.connect("source-read", show_exhibits)
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
-    app.connect("doctree-resolved", explain_notebook)
     app.connect("doctree-resolved", show_debuggers)
+    app.connect("doctree-resolved", explain_notebook)
     app.connect("doctree-resolved", link_sources)
     app.connect("html-page-context", link_menu, priority=600)  # after the theme has made the menu
     app.connect("html-page-context", make_accessible, priority=600)

@@ -20,7 +20,7 @@ def test_nothing_is_loaded_from_other_servers(site: Path, browser: Any) -> None:
         for name in (
             "docs/index",
             "docs/protocols/raft",
-            "notebooks/01_why_elect",
+            "notebooks/01_bully_and_rings",
             "docs/reference/api",
         ):
             watched.page.goto((site / f"{name}.html").as_uri())
@@ -29,7 +29,7 @@ def test_nothing_is_loaded_from_other_servers(site: Path, browser: Any) -> None:
         assert watched.errors == []
 
 
-def test_the_cards_on_the_first_page_open_guides_that_say_how_to_install(
+def test_the_pictures_and_cards_on_the_first_page_open_guides_that_say_how_to_install(
     site: Path, browser: Any
 ) -> None:
     with Watched(browser, viewport={"width": 1280, "height": 800}) as watched:
@@ -38,27 +38,28 @@ def test_the_cards_on_the_first_page_open_guides_that_say_how_to_install(
         page.wait_for_url("**/docs/index.html")
         watched.screenshot("site")
         cards = {
-            "I teach": "Teaching with electionlab",
-            "I write scripts": "Drive an election from Python",
-            "I do research": "Measure an election",
-            "I run a cluster": "For operators",
-            "I implement Raft": "Is my own Raft right?",
+            "#teach-it img": "Teaching with electionlab",
+            "#script-an-election img": "Drive an election from Python",
+            "#sweep-timeout-ranges img": "Measure an election",
+            ".cards li:has-text('Run a cluster')": "For operators",
+            ".cards li:has-text('Test your own Raft')": "Is my own Raft right?",
         }
         for card, title in cards.items():
-            page.click(f".sd-card:has-text('{card}')")
+            page.click(card)
             expect_text(page, "article h1", re.compile(f"^{re.escape(title)}"))
             expect(page.locator("article p a[href$='installation.html']").first).to_be_visible()
             page.go_back()
         assert watched.errors == []
 
 
-def test_the_leader_on_the_raft_page_is_crashed_and_replaced(site: Path, browser: Any) -> None:
+def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(site: Path, browser: Any) -> None:
     view = {"width": 1280, "height": 800}
     with Watched(browser, paused_clock=True, viewport=view, reduced_motion="reduce") as watched:
         page = watched.page
-        page.goto((site / "docs/protocols/raft.html").as_uri())
+        page.goto((site / "docs/index.html").as_uri())
         run = page.wait_for_selector("iframe.run").content_frame()
-        expect_caption(run, "Five computers")
+        expect(run.locator("[data-node][aria-label*=candidate]")).to_have_count(1)
+        expect(run.get_by_role("button", name="Play", exact=True)).to_be_visible()  # reduced motion
         expect_text(run, ".el-hint", re.compile("^Click a node"))
         skip_to(run, "node 5 leads term 1")
         run.click("text=Crash the leader")
@@ -68,12 +69,21 @@ def test_the_leader_on_the_raft_page_is_crashed_and_replaced(site: Path, browser
         watched.screenshot("site-raft")
         page.goto((site / "docs/protocols/bully.html").as_uri())
         run = page.frame_locator("iframe.run")
-        expect_caption(run, "Five computers")
+        expect_caption(run, next(iter(el.classroom.stories.bully().sentences)))
         expect_text(run, "h2", re.compile("^Bully"))
         assert watched.errors == []
     engines = [p for p in site.rglob("*.html") if b'stream" id="engine"' in p.read_bytes()]
     assert {p.parent.name for p in engines} == {"runs"}
     assert {p.stem for p in engines}.isdisjoint(el.protocols.PROTOCOLS)  # they share one page
+
+
+def test_the_first_page_fits_a_phone_and_elects_a_leader_without_a_click(site: Path, browser: Any) -> None:
+    with Watched(browser, viewport={"width": 360, "height": 800}) as watched:
+        page = watched.page
+        page.goto((site / "docs/index.html").as_uri())
+        page.frame_locator("iframe.run").locator(".el-is-leader").wait_for()
+        expect(page.locator("iframe.run")).to_have_css("opacity", "1")
+        assert page.evaluate("document.documentElement.scrollWidth") == 360
 
 
 def test_the_first_page_leads_to_the_stories(site: Path, browser: Any) -> None:
@@ -82,8 +92,8 @@ def test_the_first_page_leads_to_the_stories(site: Path, browser: Any) -> None:
         page.goto((site / "docs/index.html").as_uri())
         page.click("article a[href='teaching/stories.html']")
         page.wait_for_url("**/docs/teaching/stories.html")
-        expect(page.locator(".sd-card")).to_have_count(8)
-        page.get_by_role("link", name="Play story 4: A split vote").press("Enter")
+        expect(page.locator(".cards a img")).to_have_count(8)
+        page.get_by_role("link", name="4. A split vote").press("Enter")
         page.wait_for_selector(".el-words h2:text-is('A split vote')")
         assert watched.errors == []
 
@@ -126,7 +136,7 @@ def test_axe_finds_nothing_serious_on_each_kind_of_page(site: Path, browser: Any
         "docs/guides/research",
         "docs/protocols/ring",
         "docs/glossary",
-        "notebooks/13_measure_the_trade_off_table",
+        "notebooks/09_the_trade_off_table",
         "docs/reference/api",
     )
     view, found = {"width": 1280, "height": 720}, {}

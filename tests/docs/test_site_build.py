@@ -7,6 +7,7 @@ from pathlib import Path
 
 import electionlab as el
 from electionlab.classroom import course
+from electionlab.classroom.stories import STORIES
 from tests.docs.site_build import DRAWN, build
 from tests.docs.site_build import site as site
 
@@ -24,9 +25,24 @@ def test_dead_links_missing_images_and_unlisted_pages_fail_the_build(tmp_path: P
 
 def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
     pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
-    assert 'src="../runs/stories.html#1"' in pages["02_bully"]
-    assert 'src="../runs/05_timeouts_and_figure_16.html"' in pages["05_timeouts_and_figure_16"]
+    assert 'src="../runs/stories.html#1"' in pages["01_bully_and_rings"]
+    assert 'src="../runs/03_timeouts_and_split_votes.html"' in pages["03_timeouts_and_split_votes"]
     assert [name for name, text in pages.items() if "this cell to see it live" in text] == []
+
+
+def test_a_protocol_opens_on_its_first_story_or_else_on_its_idea(site: Path) -> None:
+    told = [tell().trace.protocol.removesuffix("_with_workload") for tell in STORIES.values()]
+    for name in el.protocols.PROTOCOLS:
+        page = (site / f"docs/protocols/{name}.html").read_text(encoding="utf-8")
+        opening = page.partition("</h1>")[2].partition(">")[0]
+        expected = f'stories.html#{told.index(name) + 1}"' if name in told else 'class="idea"'
+        assert expected in opening, name
+
+
+def test_each_thumbnail_links_to_its_story(site: Path) -> None:
+    page = (site / "docs/teaching/stories.html").read_text(encoding="utf-8")
+    links = re.findall(r'stories\.html#(\d)"><img [^>]*/([a-z_]+)\d*\.png', page)
+    assert links == [(str(number), name) for number, name in enumerate(STORIES, 1)]
 
 
 def test_each_notebook_can_be_downloaded_and_its_exercises_lead_there(site: Path) -> None:
