@@ -27,6 +27,7 @@ from matplotlib.figure import Figure
 from PIL import Image
 
 import electionlab as el
+from electionlab._util.palette import INK, LEAD, ROLES, SOFT_INK
 from electionlab.plot.layout import fit
 from electionlab.plot.saving import save
 from electionlab.plot.style import write_title
@@ -62,11 +63,23 @@ def readme() -> None:
 def first_page() -> None:
     """The README's two examples, with so few marks that they can be read on a phone."""
     trace = example("../README.md", "el.Cluster(")["cluster"].trace
-    election = trace.plot(ax=Figure((5.4, 2.7)).subplots(), zoom=True, kinds=["RequestVote", "VoteReply"])
+    ax = Figure((5, 2.7), layout="constrained").subplots()
+    trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["RequestVote", "VoteReply"])
+    write_title(ax, "Carol crashes, and alice wins the next election", "")
+    save(ax, DOCS / "images/thumbnails/script.png", dpi=220)
 
-    variables = example("../README.md", "timeouts.png")
-    p99_ms = variables["result"].summary()
-    print(p99_ms, [x for x in dir(variables["result"]) if x[0]!="_"], p99_ms.columns)
+    sweep = example("../README.md", "timeouts.png")
+    p99_ms = sweep["result"].estimates("agreed_ms", "p99")["value_ms"]
+    ranges = [f"{low}-{high} ms" for low, high in sweep["ranges"]]
+    colours = [LEAD if ms == p99_ms.min() else ROLES["follower"].edge for ms in p99_ms]
+    ax = Figure((5, 2.5), layout="constrained").subplots()
+    ax.bar_label(ax.barh(ranges, p99_ms, 0.62, color=colours), fmt="%.0f ms", padding=5, color=INK)
+    ax.set(xticks=[], xmargin=0.18, frame_on=False)
+    ax.set_xlabel("time until all follow a new leader (99th percentile)", loc="left", color=SOFT_INK)
+    ax.tick_params(length=0, pad=8, colors=SOFT_INK)
+    ax.invert_yaxis()
+    write_title(ax, f"Timeouts of {ranges[p99_ms.argmin()]} recover fastest")
+    save(ax, DOCS / "images/thumbnails/sweep.png", dpi=220)
 
 
 def runs() -> None:

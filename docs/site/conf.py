@@ -257,7 +257,7 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
             purpose = "check your answer"
         elif "widget" in cell["cell_metadata"].get("tags", ()) and not isinstance(cell[-1], nodes.raw):
             for outputs in cell[1:]:
-                del outputs[0]  # the caption, which tells the reader to run the cell
+                del outputs[-2:-1]  # the still's caption, which tells the reader to run the cell
             purpose = "try this figure. This page shows only a picture of it"
         else:
             continue
