@@ -64,8 +64,9 @@ def first_page() -> None:
     """The README's two examples, with so few marks that they can be read on a phone."""
     trace = example("../README.md", "el.Cluster(")["cluster"].trace
     ax = Figure((5, 2.7), layout="constrained").subplots()
-    trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["RequestVote", "VoteReply"])
-    write_title(ax, "Carol crashes, and alice wins the next election", "")
+    trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["VoteRequest", "VoteReply"])
+    write_title(ax, "The leader crashes, and another is elected", "")
+    ax.set_xlabel("time (ms), stretched during the election")
     save(ax, DOCS / "images/thumbnails/script.png", dpi=220)
 
     sweep = example("../README.md", "timeouts.png")
@@ -75,7 +76,9 @@ def first_page() -> None:
     ax = Figure((5, 2.5), layout="constrained").subplots()
     ax.bar_label(ax.barh(ranges, p99_ms, 0.62, color=colours), fmt="%.0f ms", padding=5, color=INK)
     ax.set(xticks=[], xmargin=0.18, frame_on=False)
-    ax.set_xlabel("time until all follow a new leader (99th percentile)", loc="left", color=SOFT_INK)
+    ax.set_xlabel(
+        "time until all follow a new leader (99th percentile)", loc="left", color=SOFT_INK
+    )
     ax.tick_params(length=0, pad=8, colors=SOFT_INK)
     ax.invert_yaxis()
     write_title(ax, f"Timeouts of {ranges[p99_ms.argmin()]} recover fastest")

@@ -70,7 +70,10 @@ def theme(selector: str) -> dict[str, str]:
 html_theme_options = {
     "light_css_variables": theme(".el-frame") | {"picture-blend": "darken"},
     "dark_css_variables": theme(".el-frame.el-dark")
-    | {"picture-blend": "screen", "picture-filter": "brightness(1.035) invert(1) hue-rotate(180deg)"},
+    | {
+        "picture-blend": "screen",
+        "picture-filter": "brightness(1.035) invert(1) hue-rotate(180deg)",
+    },
 }
 
 nb_execution_mode = "off"  # the tests run the notebooks; the site shows what they printed
@@ -255,7 +258,9 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
         if "el.exercises.check(" in cell[0].astext():
             cell[1:] = []
             purpose = "check your answer"
-        elif "widget" in cell["cell_metadata"].get("tags", ()) and not isinstance(cell[-1], nodes.raw):
+        elif "widget" in cell["cell_metadata"].get("tags", ()) and not isinstance(
+            cell[-1], nodes.raw
+        ):
             for outputs in cell[1:]:
                 del outputs[-2:-1]  # the still's caption, which tells the reader to run the cell
             purpose = "try this figure. This page shows only a picture of it"

@@ -52,7 +52,9 @@ def test_the_pictures_and_cards_on_the_first_page_open_guides_that_say_how_to_in
         assert watched.errors == []
 
 
-def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(site: Path, browser: Any) -> None:
+def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(
+    site: Path, browser: Any
+) -> None:
     view = {"width": 1280, "height": 800}
     with Watched(browser, paused_clock=True, viewport=view, reduced_motion="reduce") as watched:
         page = watched.page
@@ -77,7 +79,9 @@ def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(site: P
     assert {p.stem for p in engines}.isdisjoint(el.protocols.PROTOCOLS)  # they share one page
 
 
-def test_the_first_page_fits_a_phone_and_elects_a_leader_without_a_click(site: Path, browser: Any) -> None:
+def test_the_first_page_fits_a_phone_and_elects_a_leader_without_a_click(
+    site: Path, browser: Any
+) -> None:
     with Watched(browser, viewport={"width": 360, "height": 800}) as watched:
         page = watched.page
         page.goto((site / "docs/index.html").as_uri())
