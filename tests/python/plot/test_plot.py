@@ -59,7 +59,7 @@ def two_leaders() -> el.Cluster:
     return cluster
 
 
-def random_faults(protocol: Any, seed: int) -> el.Cluster:
+def random_faults(protocol: Any, seed: int, **options: Any) -> el.Cluster:
     """A run with random faults of every kind, until 1.5 s."""
     up = protocol.nodes // 2 + 1
     cluster = el.Cluster(
@@ -85,6 +85,7 @@ def random_faults(protocol: Any, seed: int) -> el.Cluster:
                 el.actions.cut(both_ways=False), every_ms=200.0, repair_after_ms=70.0
             ),
         ],
+        **options,
     )
     cluster.run(1500.0)
     return cluster
@@ -122,6 +123,12 @@ def boxes(ax: Axes, gid: str) -> list[tuple[float, float, float]]:
     return sorted(found)
 
 
+def arrows(ax: Axes, sign: str) -> int:
+    """The number of messages that are drawn in the colour of a sign."""
+    colour, lines = style.SIGNS[sign].colour, artists(ax, "message-lines")
+    return sum(len(a.get_paths()) for a in lines if mpl.colors.same_color(a.get_color(), colour))
+
+
 def legend_of(ax: Axes) -> list[str]:
     legend = ax.get_legend()
     return [] if legend is None else [text.get_text() for text in legend.get_texts()]
@@ -139,18 +146,18 @@ def render(ax: Axes) -> None:
 # --- space-time -----------------------------------------------------------------------------------
 
 
-def test_granted_and_refused_votes_differ_and_violation_marks_cover_nothing() -> None:
+def test_granted_and_refused_votes_differ_and_a_violation_is_marked() -> None:
     cluster = el.Cluster(el.Raft(4), seed=1)  # a split vote: two yes and four no
     cluster.run(until=200)
     ax = plot.plot_space_time(cluster.trace, start_ms=170)
-    assert (points(ax, "answer-yes"), points(ax, "answer-no")) == (2, 4)
+    assert (arrows(ax, "yes"), arrows(ax, "no")) == (2, 4)
     run = el.check(
         el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1), threads=1
     ).counterexample
     ax = plot.plot_space_time(run.trace)
     (broken,) = artists(ax, "mark-violation")[0].get_offsets()
     others = [place for a in artists(ax, "mark-leader") for place in a.get_offsets()]
-    assert all(abs(broken[1] - place[1]) > 0.3 for place in others)
+    assert list(broken) == list(others[-1])
     # Messages that the checker never delivers are visible too.
     lines = [line for a in artists(ax, "message-lines") for line in a.get_segments()]
     assert all(line[1, 0] <= ax.get_xlim()[1] for line in lines)
@@ -168,10 +175,9 @@ def test_every_delivery_is_an_arrow_and_every_loss_a_cross(protocol: Any, seed: 
         delivered = ((frame["kind"] == "deliver") & (kinds == name)).sum()
         assert points(ax, f"message-arrows-{number}") == delivered, (name, seed)
     assert points(ax, "message-arrows") == (frame["kind"] == "deliver").sum() > 0
-    for reason in style.LOSSES:
+    for reason in frame["reason"].dropna().unique():
         lost = (frame["reason"] == reason).sum()
         assert points(ax, f"lost-{reason}") == lost, (reason, seed)
-        assert (style.LOSSES[reason][1] in legend_of(ax)) == (lost > 0)
     assert points(ax, "lost") == (frame["kind"] == "drop").sum() > 0
 
 
@@ -210,7 +216,7 @@ def test_messages_in_flight_at_the_end_match_the_pending_ones() -> None:
         cluster.step()
 
 
-def test_a_space_time_diagram_has_axis_labels_a_caption_and_a_legend() -> None:
+def test_a_space_time_diagram_has_axis_labels_a_caption_and_no_legend() -> None:
     trace = failover().trace
     ax = trace.plot()
     render(ax)
@@ -220,16 +226,32 @@ def test_a_space_time_diagram_has_axis_labels_a_caption_and_a_legend() -> None:
     assert ax.get_ylim()[0] > ax.get_ylim()[1]  # node 1 on top
     assert ax.get_xlim() == (0.0, 650.0)
     assert artists(ax, "caption")[0].get_text() == "raft, 5 nodes, seed 7"
-    # Everything is named once, either on the picture or in the legend.
-    entries, written = legend_of(ax), set(texts_of(ax).split("\n"))
-    roles_and_marks = {"follower", "candidate", "leader", "down", "crash", "restart"}
-    assert roles_and_marks <= written ^ set(entries)
+    written = set(texts_of(ax).split("\n"))
+    assert {"candidate", "leads term 1", "crashed", "restarts", "3 of 5 votes"} <= written
     assert {"vote? term 1", "yes", "no", "heartbeat", "term 1", "voted for 5"} <= written
-    assert len(entries) <= 4
-    entries = legend_of(trace.plot(labels="none"))
-    assert roles_and_marks | {"VoteRequest", "VoteReply", "Heartbeat", "HeartbeatReply"} <= set(
-        entries
-    )
+    assert not legend_of(ax)
+    assert not any(drawn.get_hatch() for drawn in ax.collections)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "verdict"), [("none", "accepted"), ("token", "refused")])
+def test_a_stale_write_is_the_only_coloured_arrow(name: str, verdict: str) -> None:
+    trace = el.classroom.cases["paused_leader"].run(runs=1).clusters[f"lease_{name}"].trace
+    ax = trace.plot(start_ms=750)
+    assert arrows(ax, "stale") == 1 == paths(ax, "message-lines") - arrows(ax, "beat")
+    for one in (ax, trace.plot_roles()):
+        assert points(one, f"mark-stale-{verdict}") == points(one, "mark-stale") == 1
+        assert "stale write from node 1" in one.get_title(loc="left")
+
+
+def test_the_marked_stale_writes_are_those_that_the_resource_counts() -> None:
+    total = 0
+    for election, seed in itertools.product((el.Bully(4), el.Lease(3)), (1, 2, 3)):
+        cluster = random_faults(election, seed, resource=el.Resource(fencing="none"))
+        marked = sum(write.accepted for write in timeline.stale_writes(cluster.trace))
+        assert marked == cluster.resource["stale"]
+        total += marked
+    assert total > 0
 
 
 @pytest.mark.slow
@@ -262,7 +284,7 @@ def test_the_title_agrees_with_the_measured_failover(name: str) -> None:
     assert (
         headline(trace, 4000, 1e9) == f"{crash}; {took:,.0f} ms later everyone follows node {new}"
     )
-    assert headline(trace, 4000, 5001) == f"{crash}; there is no leader at 5,001 ms"
+    assert headline(trace, 4000, 5001) == f"{crash}; nobody leads at 5,001 ms"
     assert headline(trace, 4000, 4999) == f"Node {old} remains the leader"
 
 
@@ -306,7 +328,11 @@ def test_marks_are_placed_at_the_events_of_the_trace() -> None:
         place = np.asarray(artists(ax, f"mark-{mark}")[0].get_offsets())
         assert place.tolist() == [[rows["time_ms"].iloc[0], rows["node"].iloc[0] - 1]]
     epochs = sorted(
-        {(t.get_text().split()[-1], round(t.get_position()[1])) for t in artists(ax, "epoch")}
+        {
+            (t.get_text().split()[-1], round(t.xy[1]))
+            for t in artists(ax, "name-of-role")
+            if t.get_text()[-1].isdigit()
+        }
     )
     changed = frame[(frame["kind"] == "view") & (frame["epoch"] > 0)]
     assert epochs == sorted(
@@ -332,8 +358,7 @@ def test_only_the_selected_items_are_drawn() -> None:
         & (frame["sent_ms"] <= 560.0)
     ]
     assert points(ax, "message-arrows") == len(wanted) > 0
-    assert "VoteReply" not in legend_of(ax)
-    assert "crash" not in legend_of(ax)
+    assert not artists(ax, "mark-crash")
 
 
 @pytest.mark.slow
@@ -351,21 +376,6 @@ def test_too_many_messages_are_refused_gracefully() -> None:
     render(nothing)
 
 
-def test_late_messages_are_dashed() -> None:
-    network = el.Network(reorder_probability=0.1, reorder_delay_ms=(30.0, 60.0))
-    cluster = el.Cluster(el.Raft(nodes=5), seed=4, network=network)
-    cluster.run(900.0)
-    held_up = cluster.fault_report["messages_held_up"]
-    ax = plot.plot_space_time(cluster.trace)
-    dashed = [c for c in artists(ax, "message-lines") if c.get_linestyles()[0][1] is not None]
-    transits = cluster.trace.to_frame().eval("time_ms - sent_ms").dropna()
-    assert sum(len(c.get_paths()) for c in dashed) == (transits > 20.0).sum() > 0
-    assert (transits > 20.0).sum() <= held_up  # the usual delay is 5 to 10 ms
-    assert any(entry.startswith("late: longer than") for entry in legend_of(ax))
-    never = plot.plot_space_time(cluster.trace, late_after_ms=1000.0)
-    assert not any(entry.startswith("late") for entry in legend_of(never))
-
-
 def test_a_paused_receiver_handles_messages_later() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=2)
     leader = cluster.run_until_leader(agreed=True)
@@ -380,7 +390,7 @@ def test_a_paused_receiver_handles_messages_later() -> None:
     render(ax)
     assert paths(ax, "message-waits") == len(waited) > 0
     named = {*legend_of(ax), *texts_of(ax).split("\n")}
-    assert {"pause", "resume", "paused", "queued at the receiver"} <= named
+    assert {"paused", "queued"} <= named
 
 
 def test_a_manually_dropped_message_ends_where_it_was_dropped() -> None:
@@ -412,13 +422,8 @@ def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
     centres = [((p.x0 + p.x1) / 2, (p.y0 + p.y1) / 2) for p in places]
     gaps = [np.hypot(a[0] - b[0], a[1] - b[1]) for a, b in itertools.combinations(centres, 2)]
     assert min(gaps) > 5
-    assert not artists(plot.plot_space_time(cluster.trace, labels="none"), "message-name")
     busy = random_faults(el.Lease(4), 1).trace
-    once, everywhere = (
-        [text.get_text() for text in artists(busy.plot(labels=labels), "message-name")]
-        for labels in ("auto", "all")
-    )
-    assert 0 < len(once) <= 3 < len(everywhere)  # a request, a grant and a refusal
+    assert 0 < len(artists(busy.plot(), "message-name")) <= 3  # a request, a grant and a refusal
 
 
 @pytest.mark.parametrize(
@@ -432,7 +437,6 @@ def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
         ({"nodes": [1, 1]}, "nodes=.*must be different nodes"),
         ({"kinds": ["Vote"]}, "kinds: 'Vote': did you mean 'VoteRequest'"),
         ({"kinds": "Heartbeat"}, "kinds='Heartbeat': must be a list of names"),
-        ({"labels": "some"}, "labels='some': must be"),
         ({"max_messages": -1}, "max_messages=-1"),
     ],
 )
@@ -498,13 +502,11 @@ def test_split_brain_is_marked_as_long_as_it_lasts() -> None:
         render(ax)
         marked = boxes(ax, "split-brain")
         assert sum(right - left for _, left, right in marked) == pytest.approx(lasted)
-        assert "split brain: two leaders" in legend_of(ax)
+        assert "two leaders" in texts_of(ax)
         assert "partition {1, 2, 3} | {4, 5}" in texts_of(ax)
-        shaded = {
-            (round(y), round(left), round(right)) for y, left, right in boxes(ax, "cut-shade")
-        }
-        assert shaded == {(lane, 60, 360) for lane in range(5)}
-    assert "split brain: two leaders" not in legend_of(plot.plot_roles(failover().trace))
+        (line,) = artists(ax, "cut-line")[0].get_segments()
+        assert line.tolist() == [[60, 2.5], [360, 2.5]]
+    assert "two leaders" not in texts_of(plot.plot_roles(failover().trace))
 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
@@ -526,17 +528,6 @@ def test_cuts_are_described_in_words() -> None:
     assert timeline.groups_of(both, 4) is None
 
 
-def test_roles_differ_by_more_than_colour() -> None:
-    looks = list(style.ROLES.values())
-    assert len({look.marker for look in looks}) == len(looks)
-    assert len({look.colour for look in looks}) == len(looks)
-    # In greyscale, roles must differ in their hatching or clearly in their lightness.
-    for one, other in itertools.combinations(looks, 2):
-        colours = np.array([mpl.colors.to_rgb(look.colour) for look in (one, other)])
-        light = colours @ (0.2126, 0.7152, 0.0722)
-        assert one.hatch != other.hatch or abs(light[0] - light[1]) > 0.25, (one, other)
-
-
 # --- the ring -------------------------------------------------------------------------------------
 
 
@@ -554,16 +545,15 @@ def test_the_ring_shows_votes_quorum_messages_and_cuts() -> None:
     ]
     ax = plot.plot_cluster(cluster)
     render(ax)
-    assert len(artists(ax, "vote")) == len(voters) > 1
+    assert texts_of(ax).count(f"voted for {candidate.node}") == len(voters) > 1
     assert "quorum 3 of 5" in texts_of(ax)
-    assert f"no leader; node {candidate.node} is running" in ax.get_title(loc="left")
+    assert f"Nobody leads; node {candidate.node} is running" in ax.get_title(loc="left")
     beside = artists(ax, f"node-{candidate.node}")[0].get_text()
-    assert beside == f"term {candidate.epoch}\nvotes 2 of 3"
+    assert beside == f"candidate\nterm {candidate.epoch}\n2 of 5 votes"
     flying = [p for p in cluster.pending if p.kind == "message"]
     assert points(ax, "message-arrows") == points(ax, "message-places") == len(flying) > 0
     assert paths(ax, "cut-links") == points(ax, "cut-marks") == 1
     assert "cut 1→2" in texts_of(ax)
-    assert {"follower", "candidate", "link cut", "has voted for"} == set(legend_of(ax))
     assert {text.get_text() for text in artists(ax, "message-name")} == {"yes"}
     for role in ("follower", "candidate", "leader", "down"):
         assert points(ax, f"nodes-{role}") == sum(n.role == role for n in cluster.nodes.values())
@@ -586,12 +576,12 @@ def test_the_ring_shows_two_leaders_and_crashed_nodes() -> None:
     assert paths(ax, "cut-links") == 6  # of three nodes to two, each line both ways
 
 
-def test_a_vote_of_an_older_term_is_not_drawn() -> None:
+def test_a_vote_of_an_older_term_is_written_with_that_term() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=2)
     leader = cluster.run_until_leader().node
     voter = next(n.node for n in cluster.nodes.values() if n["voted_for"] == leader != n.node)
     votes = sum(n["voted_for"] == leader != n.node for n in cluster.nodes.values())
-    assert len(artists(plot.plot_cluster(cluster), "vote")) == votes > 0
+    assert texts_of(cluster.plot()).count(f"voted for {leader}") == votes > 0
     cluster.crash(voter)  # its disk remembers the vote of term 1
     cluster.crash(leader)
     cluster.restart(leader)
@@ -599,8 +589,7 @@ def test_a_vote_of_an_older_term_is_not_drawn() -> None:
     assert (cluster.node(leader).role, cluster.node(leader).epoch) == ("candidate", 2)
     assert cluster.node(voter)["voted_for"] == leader
     ax = plot.plot_cluster(cluster)
-    assert not artists(ax, "vote")
-    assert artists(ax, f"node-{voter}")[0].get_text() == "term 1"
+    assert artists(ax, f"node-{voter}")[0].get_text() == f"crashed\nterm 1\nvoted for {leader}"
 
 
 @pytest.mark.slow
@@ -612,7 +601,7 @@ def test_clusters_of_any_size_can_be_plotted(nodes: int) -> None:
         cluster.cut(1, 2)
     for ax in (cluster.plot(), cluster.trace.plot(max_messages=200), cluster.trace.plot_roles()):
         render(ax)
-        assert set(style.ROLES) & {*legend_of(ax), *texts_of(ax).split("\n")}
+        assert paths(ax, "role-") + points(ax, "nodes-") >= nodes
 
 
 # --- distributions --------------------------------------------------------------------------------
@@ -695,7 +684,7 @@ def test_given_axes_are_used_and_no_figure_is_made() -> None:
     figure, grid = plt.subplots(2, 2)
     before = plt.get_fignums()
     draw: list[Any] = [
-        lambda ax: plot.plot_space_time(cluster.trace, ax=ax, legend=False),
+        lambda ax: plot.plot_space_time(cluster.trace, ax=ax),
         lambda ax: plot.plot_roles(cluster.trace, ax=ax),
         lambda ax: plot.plot_cluster(cluster, ax=ax),
         lambda ax: plot.plot_ecdf([1.0, 2.0], ax=ax),
@@ -842,17 +831,13 @@ def hostile() -> el.Cluster:
 @pytest.mark.slow
 def test_hostile_names_are_shown_as_text_and_break_nothing() -> None:
     cluster = hostile()
-    ax = plot.plot_space_time(cluster.trace, labels="all")
+    ax = plot.plot_space_time(cluster.trace)
     render(ax)
-    unlabelled = plot.plot_space_time(cluster.trace, labels="none")
-    render(unlabelled)
-    for picture in (ax, unlabelled):
-        said = "\n".join([texts_of(picture), *legend_of(picture)])
-        for shown in ("$x$", "$\\frac{", "_legend", "%s{}", "\\u4e2d\\u6587", "x" * 21 + "…"):
-            assert shown in said
+    for shown in ("$x$", "$\\frac{", "_legend", "%s{}", "\\u4e2d\\u6587", "x" * 21 + "…"):
+        assert shown in texts_of(ax)
     assert [t.get_text() for t in ax.get_yticklabels()][-1] == "sto$r$age<b>"
     assert artists(ax, "caption")[0].get_text().startswith("</script><b>$x$, 3 nodes")
-    everything = [*ax.texts, ax.title, *ax.get_yticklabels(), *ax.get_legend().get_texts()]
+    everything = [*ax.texts, ax.title, *ax.get_yticklabels()]
     assert not [t for t in everything if "$" in t.get_text() and t.get_parse_math()]
     render(cluster.trace.plot_roles())
     cluster.undo(12)

@@ -83,6 +83,12 @@ def test_a_figure_has_the_width_that_was_asked_for(
     assert figure.dpi == form.dpi
     figure.canvas.draw()
     legend = ax.get_legend()
+    if name in ("space_time", "roles", "ring", "museum", "case") or (name, size) == (
+        "lines",
+        "slide",
+    ):
+        assert legend is None
+        return
     assert legend is not None
     box, below = legend.get_window_extent(), ax.xaxis.label.get_window_extent()
     if ax.axison:

@@ -221,7 +221,7 @@ def test_node_zero_can_be_followed_and_voted_for() -> None:
     cluster.run_for(60)
     ax = cluster.plot(ax=new_axes())
     assert ax.get_title(loc="left") == "Node 0 leads"
-    assert words(ax).count("follows 0") == len(ax.patches) == 2
+    assert words(ax).count("follows 0") == words(ax).count("voted for 0") == 2
 
 
 @pytest.mark.slow

@@ -101,14 +101,14 @@ def test_a_censored_point_is_an_arrow_at_its_bound_and_not_part_of_the_curve() -
     assert "2 of 3" in ax.get_title(loc="left")
 
 
-def test_a_censored_cell_is_hatched_and_has_no_colour() -> None:
+def test_a_censored_cell_is_grey() -> None:
     result = made({(1, 1): around(200), (2, 1): [LATE] * 10, (1, 2): around(400)})
     ax = result.plot_heatmap("x", "y", "agreed_ms", "mean", ax=axes())
-    (image,), (hatched,) = ax.images, marked(ax, "lower-bound")
+    (image,), (grey,) = ax.images, marked(ax, "lower-bound")
     np.testing.assert_allclose(np.asarray(image.get_array()), [[200, math.nan], [400, math.nan]])
     assert (image.norm.vmin, image.norm.vmax) == pytest.approx((200, 400))
-    assert hatched.get_hatch()
-    assert [tuple(path.get_extents().p0) for path in hatched.get_paths()] == [(0.5, -0.5)]
+    assert len(set(grey.get_facecolor()[0, :3])) == 1
+    assert [tuple(path.get_extents().p0) for path in grey.get_paths()] == [(0.5, -0.5)]
     assert {t.get_position(): t.get_text() for t in marked(ax, "cell")}[1, 0] == "> 60,000"
     assert "1 of 3" in ax.get_title(loc="left")
 
@@ -513,3 +513,14 @@ def test_a_legend_names_no_delay_that_no_link_has() -> None:
         el.Raft(3), {"network": [ALL_LINKS, el.Network(one_way_delay_ms=2)]}, trials=2
     )
     assert legend_names(result)[1] == ["one-way delay 30 ms", "one-way delay 2 ms"]
+
+
+@pytest.mark.slow
+def test_curves_are_named_at_their_ends_and_the_title_names_only_a_clear_winner() -> None:
+    for other, is_clear in (((600, 900), True), ((150, 301), False)):
+        over = {"nodes": [3, 5], "election_timeout_ms": [other, (150, 300)]}
+        ax = el.sweep(el.Raft(5), over=over, trials=300).plot_lines("nodes", "agreed_ms", "median")
+        assert ("150-300" in ax.get_title(loc="left")) == is_clear
+        one, two = (name.get_window_extent() for name in marked(ax, "curve-name"))
+        assert not one.overlaps(two)
+        assert ax.get_legend() is None

@@ -50,6 +50,10 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
     places = range(last, int(start), -math.ceil((last + 1 - start) / 10))
     ax.set_xticks(places, labels=[str(excerpt.shown[place - 1].line) for place in places])
     ax.set_xlabel("line of the record (not to scale)")
+    # The marked lines get rings and captions of their own.
+    for artist in (*ax.texts, *ax.collections):
+        if artist.get_gid() in ("mark-violation", "subject-violation", "name-of-mark"):
+            artist.remove()
     for place, e in marked.items():
         refused, lane = e.line == excerpt.line, excerpt.servers.index(e.server)
         colour = style.NO if refused else "black"

@@ -262,11 +262,7 @@ def test_the_plot_of_a_forgotten_vote_draws_only_the_votes_and_says_so() -> None
     texts = [text.get_text() for text in ax.texts]
     assert {"line 105\nsends VoteReply", "line 117\nrestarts"} <= set(texts)
     assert "messages drawn: only VoteReply, VoteRequest" in texts
-    assert [text.get_text() for text in ax.get_legend().texts] == [
-        "follower",
-        "candidate",
-        "leader",
-    ]
+    assert {"candidate, term 2", "leads term 2"} <= {text.get_text() for text in ax.texts}
 
 
 def test_hostile_text_is_escaped_everywhere(tmp_path: Path) -> None:
