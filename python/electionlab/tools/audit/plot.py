@@ -13,6 +13,7 @@ require("matplotlib")
 from matplotlib.axes import Axes
 from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure
+from matplotlib.text import Annotation
 
 from electionlab.plot import sizes, style
 from electionlab.tools.audit.changes import NO_DATE, Change, Leaderless, iso
@@ -78,6 +79,10 @@ def _blank_unknown_roles(ax: Axes, trace: ObservedTrace) -> None:
     """Removes the follower bars of members without a log, because a trace has no role "unknown"."""
     names = trace.recipe["observed"].get("names", ())
     blank = {lane for lane, name in enumerate(names) if name.endswith(NO_LOG)}
+    for label in ax.findobj(Annotation):
+        is_followers = label.get_color() == style.ROLES["follower"].text
+        if label.get_gid() == "name-of-role" and is_followers and label.xy[1] in blank:
+            label.remove()
     for bars in ax.collections:
         if bars.get_gid() == "role-follower":
             paths = bars.get_paths()
