@@ -26,6 +26,7 @@ def test_a_bad_argument_is_named(arguments: dict[str, Any], said: str) -> None:
         el.playground(**arguments)
 
 
+@pytest.mark.filterwarnings("ignore:.*violated an invariant")
 @pytest.mark.parametrize("name", BUGS)
 def test_every_offered_bug_does_harm_in_the_default_elections(name: str) -> None:
     exhibit = el.museum.EXHIBITS[name]
