@@ -139,11 +139,10 @@ def write_logs(browser: Any) -> None:
 
 
 def write_playground(browser: Any) -> None:
-    """The picture of docs/teaching/playground.md: a trial on a laptop, and a split on a phone."""
-    split = '[[15,200,{"action":"partition","groups":[[1,5],[2,3,4]]}]]'
+    """The picture of docs/teaching/playground.md: a trial on a laptop, and the start on a phone."""
     shown = (
         (1280, 720, "timeout=150-151&trial=838&at=221"),
-        (390, 1000, f"elections=1000&actions={split}&at=600"),
+        (390, 1000, "at=600"),
     )
     picture = Image.new("RGB", (1280 + 30 + 280, 720), "#d5d9df")
     with tempfile.TemporaryDirectory() as folder:

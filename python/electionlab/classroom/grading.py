@@ -420,10 +420,11 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="split_vote",
-            title="Raft: make two candidates split the vote, and end with a leader. "
+            title="Raft: make the vote split in two terms, and end with a leader. "
             "You may narrow the timeout range, but you may not use faults.",
             protocol="raft",
-            goals={"split_vote": {}, "agreement_at_the_end": {}},
+            # With some seeds, one vote splits although the student does nothing.
+            goals={"split_vote": {"at_least": 2}, "agreement_at_the_end": {}},
             free_options=("election_timeout_ms",),
             faults_at_most=0,
         ),

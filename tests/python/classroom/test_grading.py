@@ -661,3 +661,9 @@ def test_a_homework_page_with_invalid_arguments_is_not_written(tmp_path: Path) -
     assert "--task: must be one of" in call("--page", page, code=2).stderr
     assert "grades nothing" in call(tmp_path, "-t", "fenced", "--page", page, code=2).stderr
     assert not page.exists()
+
+
+def test_a_vote_that_splits_by_chance_does_not_solve_the_task() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=127)
+    cluster.run(until=1500)
+    assert not el.classroom.tasks["split_vote"].judge(cluster).passed
