@@ -111,7 +111,7 @@ def write_docs(browser: Any) -> None:
         partition(page, "5 4 | 1 2 3")
         page.wait_for_selector("[data-key='cut 1 4']", state="attached")
         page.keyboard.press("n")
-        page.wait_for_selector(".el-title.el-bad")
+        page.wait_for_selector(".el-standing.el-harm")
         session.branches[0].run(until=session.cluster.now)
         compare(page)
         page.wait_for_selector("[data-since=there] >> nth=0")

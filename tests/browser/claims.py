@@ -70,10 +70,21 @@ class Event:
     def leaders(self) -> list[int]:
         return [n for n in self.members if self.nodes[n].role == "leader"]
 
-    @property
+    @functools.cached_property
     def cuts(self) -> set[tuple[int, int]]:
         cluster = self.cluster
         return {(a, b) for a in self.nodes for b in self.nodes if a != b and cluster.is_cut(a, b)}
+
+    @property
+    def running(self) -> list[int]:
+        return [n for n in self.live if self.nodes[n].role != "paused"]
+
+    @property
+    def candidates(self) -> list[int]:
+        return [n for n in self.members if self.nodes[n].role == "candidate"]
+
+    def reach(self, node: int) -> int:
+        return sum(not {(node, n), (n, node)} & self.cuts for n in self.running)
 
     def found(self, kind: str, *, ever: bool = False, **wanted: Any) -> list[dict[str, Any]]:
         """The matching rows of this event, or with `ever` of all events up to this one."""
@@ -161,6 +172,7 @@ CLAIMS: dict[str, Callable[..., Any]] = {
     r", (\d+) ms after the crash": crash_was_ago,
     r"^Not every node follows node (\d) now\.": lambda e, n: not e.all_follow(n),
     r"^Node (\d) steps down\.": lambda e, n: n in e.before.leaders and n not in e.leaders,
+    r"^Nodes (.*) step down\.": lambda e, who: set(e.ids(who)) & set(e.before.leaders),
     r"^No more heartbeats come from node (\d), so the others' timeouts run out\.":
         lambda e, n: e.live and not e.leaders and n not in e.live
         and all(e.nodes[k].timers_due_ms for k in e.live),
@@ -226,12 +238,86 @@ CLAIMS: dict[str, Callable[..., Any]] = {
 }  # fmt: skip
 #: These claims must hold for as long as their caption is on the screen.
 LASTING_CLAIMS: dict[str, Callable[..., Any]] = {
+    r"^Nodes (.*) time out too, so they also ask for votes in term (\d+)\.":
+        lambda e, who, t: all(n in e.candidates and e.nodes[n].epoch == t for n in e.ids(who)),
+    r"^Nodes (.*) lead\.": lambda e, who: set(e.ids(who)) <= set(e.leaders),
+    r"^Nodes? (?=([\d, and]+) steps? down)": lambda e, w: not set(e.ids(str(w))) & set(e.leaders),
+    r"^Node (\d)(?= .*asks (?:for votes|again))": lambda e, n: n in e.candidates,
+    r"^Node (\d)(?= .*asks .*in term (\d+))": lambda e, n, t: e.nodes[n].epoch == t,
+    r"^Node (\d) has voted for (?:itself|node (\d))":
+        lambda e, n, other: e.nodes[n]["voted_for"] == (other or n),
+    r"^Not every node follows node (\d)": lambda e, n: not e.all_follow(n),
+    r"^Node (\d) crashes": lambda e, n: n not in e.live,
+    r"the others must wait|the others' timeouts run out": lambda e: not e.leaders,
     r"^Every live node follows node (\d)": lambda e, n: e.all_follow(n),
     r"(?<!that )[Nn]ode (\d) (?:still )?leads\.": lambda e, n: n in e.leaders,
     r"^Node (\d) .*(?:so it leads|becomes leader)\.": lambda e, n: n in e.leaders,
     r"[Nn]ode (\d) leads term (\d+)\.": lambda e, n, t: n in e.leaders and e.nodes[n].epoch == t,
     r"^Node (\d) keeps leading\. What happens if you crash it\?": lambda e, n: n in e.leaders,
-}
+}  # fmt: skip
+
+
+def names(e: Event, text: str, nodes: list[int]) -> bool:
+    return text == f"{len(nodes)} nodes" or e.ids(text) == nodes
+
+
+def is_split(e: Event, needed: int, term: int) -> bool:
+    votes = {n: e.voted(n, term) for n in e.members}
+    votes |= {n: {e.nodes[n]["voted_for"]} - {None} for n in e.live if e.nodes[n].epoch == term}
+    free = sum(not votes[n] for n in e.running)
+    rivals = [n for n in e.candidates if e.nodes[n].epoch == term]
+    best = max(sum(n in given for given in votes.values()) for n in rivals)
+    return len(rivals) > 1 and best + free < needed == e.majority
+
+
+def is_out(e: Event, node: int, how: str) -> bool:
+    role = e.nodes[node].role
+    return role == {"has crashed": "down", "is frozen": "paused"}.get(how, role) != "leader"
+
+
+#: Each sentence of the standing line must match one of these in full.
+STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
+    r"Nobody leads": lambda e: not e.leaders,
+    r"Node (\d) leads": lambda e, n: e.leaders == [n],
+    r"(\w+) leaders": lambda e, k: len(e.leaders) == k > 1,
+    r"(.*) lead at the same time": lambda e, who: names(e, who, e.leaders),
+    r"(.*) lead the same term":
+        lambda e, who: names(e, who, e.leaders) and len({e.nodes[n].epoch for n in e.leaders}) == 1,
+    r"(.*) lead terms (.*)": lambda e, who, terms: names(e, who, e.leaders)
+        and e.ids(terms) == [e.nodes[n].epoch for n in e.leaders],
+    r"It reaches only (\d) of (\d) nodes, but a majority is (\d)":
+        lambda e, k, n, m: e.reach(e.leaders[0]) == k < m == e.majority and n == len(e.members),
+    r"Only (\d) of (\d) nodes (?:is|are) running, but a majority is (\d)":
+        lambda e, k, n, m: len(e.running) == k < m == e.majority and n == len(e.members),
+    r"No node can reach a majority, which is (\d) of \d nodes":
+        lambda e, m: max(map(e.reach, e.running)) < m == e.majority,
+    r"The nodes are starting": lambda e: any(p.kind == "start" for p in e.cluster.pending),
+    r"No node is running": lambda e: not e.running,
+    r"The (.*) is not running": lambda e, who: e.nodes[e.ids(who)[0]].role in ("down", "paused"),
+    r"No node can reach the (.*)": lambda e, who: not e.reach(e.ids(who)[0]),
+    r"The (.*) names no leader": lambda e, who: not e.nodes[e.ids(who)[0]].leader,
+    r"The (.*) names node (\d), which (.*)":
+        lambda e, who, n, how: e.nodes[e.ids(who)[0]].leader == n and is_out(e, n, how),
+    r"No timer is running, and no message is in flight": lambda e: not e.cluster.pending,
+    r"The vote is split, so nobody can get (\d) votes in term (\d+)": is_split,
+    r"(.*) (?:is|are) running for election": lambda e, who: names(e, who, e.candidates),
+    r"No node is running for election yet": lambda e: not e.candidates,
+    r"Node (\d) (.*), but it has followers":
+        lambda e, n, how: is_out(e, n, how) and any(e.nodes[k].leader == n for k in e.running),
+    r"(?:A|(\d+)) stale writes? (?:was|were) accepted":
+        lambda e, k: e.nodes[len(e.nodes)].disk["resource"]["stale"] == (k or 1),
+}  # fmt: skip
+
+
+def is_the_case(event: Event, line: str) -> bool:
+    """Whether every sentence of a standing line is true after this event."""
+    return all(
+        any(
+            (found := re.fullmatch(pattern, sentence)) and _holds(check, event, found)
+            for pattern, check in STANDING_CLAIMS.items()
+        )
+        for sentence in line.strip(" .").split(". ")
+    )
 
 
 def _value(text: str | None) -> Any:

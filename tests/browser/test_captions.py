@@ -13,7 +13,7 @@ import electionlab as el
 from electionlab.classroom.stories import STORIES
 from electionlab.debugger import Session
 from electionlab.debugger.page import script, style
-from tests.browser.claims import Run, fault_of, missing_from
+from tests.browser.claims import Run, fault_of, is_the_case, missing_from
 from tests.browser.pages import Watched
 from tests.waiting import wait_until
 
@@ -40,6 +40,13 @@ window.driver = {
     },
     act: (action) => view.act(action),
     undo: () => view.undo(),
+    // The words change only with an event or a sentence, so these moments cover every frame.
+    frames: () => JSON.stringify([...new Set([...view.animation.states.map(({ now }) => now),
+        ...sentences().map(({ at }) => at)])].sort((a, b) => a - b).map((t) => {
+        view.t = t;
+        view.renderWords();
+        return [t, view.standing.textContent, view.caption.textContent];
+    })).replaceAll("\u00a0", " "),
     captions: () => ({ last: view.animation.last, all: sentences().map(({ at, text }) => {
         view.seconds = view.animation.secondsAt(at) + 0.002;
         view.render();
@@ -56,6 +63,9 @@ const shown = () => [view.about.members === 1 ? ".one-node" : "",
 // Lists the words and labels that leave the picture, cover others, or pass through a box.
 function overlaps() {
     const frame = view.ring.svg.getBoundingClientRect(), found = [];
+    if (view.ring.flying.size !== document.querySelectorAll(".el-ways [d]").length) {
+        found.push("a message has no arrow");
+    }
     for (const message of visible(".el-message")) {
         const { x, y, width, height } = message.getBoundingClientRect();
         const isInside = ({ left, right, top, bottom }) => x + width / 2 > left &&
@@ -129,6 +139,10 @@ class Reader:
                 continue
             action: dict[str, Any] = {"action": "restart" if roles[node - 1] == "down" else "crash"}
             action["node"] = node
+            if roles[node - 1] == "paused":
+                action["action"] = "resume"
+            elif roles[node - 1] != "down" and chance.random() < 0.25:
+                action["action"] = "pause"
             if click == "network" and len(nodes) > 1:
                 chance.shuffle(nodes)
                 cut = chance.randrange(1, len(nodes))
@@ -151,8 +165,12 @@ class Reader:
         while cluster.event_count < shown["last"]:
             cluster.step()
         run, texts, faults = Run(cluster), [], []
-        ends = [caption["at"] for caption in shown["all"][1:]] + [run.times[-1]]
-        for i, (caption, end) in enumerate(zip(shown["all"], ends, strict=True)):
+        frames = json.loads(self.do("frames"))
+        self.standings = {line.strip() for _, line, _ in frames}
+        for ms, line, _ in frames:
+            if not is_the_case(run.events[run.shown_at(ms)], line):
+                faults.append(f"{ms:.3f} ms: {line}")
+        for i, caption in enumerate(shown["all"]):
             text = caption["text"].replace("\u00a0", " ")
             texts.append(text)
             print(f"{caption['at']:10.3f}  {text}")
@@ -161,6 +179,8 @@ class Reader:
                 faults += [f"{text} ({fault})" for fault in missing + caption["overlaps"]]
             if self.is_as_written(run, text) or (i == 1 and not self.script):
                 continue
+            gone = (ms for ms, _, told in frames if ms >= caption["at"] and told != text)
+            end = next(gone, run.times[-1])
             if fault := fault_of(run, text, caption["at"], end):
                 faults.append(f"{caption['at']:.3f} ms: {text} ({fault})")
         assert not faults, "\n".join(faults)
@@ -214,6 +234,27 @@ def test_the_picture_shows_what_a_story_mentions(reader: Reader, name: str) -> N
     story = STORIES[name]()
     reader.open(story.trace.replay(), story.sentences)
     assert reader.captions() == list(story.sentences)
+
+
+def test_equal_timeouts_are_told_as_one_event_and_a_split_vote(reader: Reader) -> None:
+    reader.open(el.Cluster(el.Raft(5, election_timeout_ms=(150, 151)), seed=1))
+    assert sum("out too" in text and "term 1." in text for text in reader.captions()) == 1
+    assert any("vote is split" in line for line in reader.standings)
+
+
+@pytest.mark.parametrize("fencing", ["none", "token"])
+def test_a_stale_write_is_reported_if_it_is_accepted(reader: Reader, fencing: Any) -> None:
+    cluster = el.Cluster(el.Lease(3), seed=1, resource=el.Resource(fencing=fencing))
+    cluster.run(lambda c: c.leader and "write" in c.node(c.leader).timers_due_ms)
+    old = cluster.acting_leaders[0]
+    cluster.pause(old)
+    cluster.run_until_leader()
+    cluster.run_for(60)
+    cluster.resume(old)
+    cluster.run_for(30)
+    reader.open(cluster)
+    reader.captions()
+    assert any("stale write" in line for line in reader.standings) == (fencing == "none")
 
 
 def test_the_restart_in_the_lesson_is_told_as_it_happens(reader: Reader) -> None:

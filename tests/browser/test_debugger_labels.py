@@ -63,7 +63,7 @@ def test_a_saved_page_shows_labels_acts_on_them_and_saves_a_trace_that_python_lo
     with Watched(browser) as watched:
         page = watched.page
         page.goto(f"{path.as_uri()}#event={cluster.event_count}")
-        expect_text(page, ".el-title", f"node {leader} leads")
+        expect_text(page, ".el-standing", f"Node {leader} leads")
         expect(page.get_by_text("is a replay")).to_have_count(0)
         expect_role(page, id_of(cluster, one), f"node {one}, follower, follows {leader},")
         assert len(set(page.locator(".el-lane").all_text_contents())) == 3

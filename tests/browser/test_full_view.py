@@ -220,7 +220,7 @@ def test_a_line_across_links_partitions_the_network_and_branches_are_compared(
         page.focus(".el-log")
         page.keyboard.press("n")  # runs until the majority has elected a leader too
         page.wait_for_function(f"document.querySelector('.el-slider').max > {start + 1}")
-        page.wait_for_selector(".el-title.el-bad >> text=split brain")
+        page.wait_for_selector(".el-standing.el-harm >> text=Two leaders")
         now = session.cluster.now
 
         compare(page)
@@ -348,7 +348,8 @@ def test_more_shows_the_same_nodes_as_the_simple_view(browser: Any, stories: Pat
 
 #: Returns what is outside of the page, or lies on top of something else.
 MISFITS = """() => {
-    const parts = [...document.querySelectorAll(`.el-title, .el-bar button, .el-tabs button,
+    const parts = [...document.querySelectorAll(`.el-title, .el-standing,
+        .el-bar button, .el-tabs button,
         .el-pane, .el-status, .el-foot > *, .el-desk > .el-ring .el-body`)]
         .filter((part) => part.checkVisibility())
         .map((part) => [part.className.baseVal ?? part.textContent, part.getBoundingClientRect()]);
@@ -409,7 +410,7 @@ def test_a_counterexample_and_a_python_protocol_can_be_debugged(browser: Any) ->
         page.focus(".el-log")
         page.keyboard.press("v")
         page.wait_for_selector(".el-row.el-bad.el-current")
-        expect_text(page, ".el-title", "split brain")
+        expect_text(page, ".el-standing", "Two leaders")
         watched.screenshot("counterexample")
         events = session.cluster.event_count
         choose(page, "[data-node='1']", "^crash")

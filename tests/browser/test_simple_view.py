@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import random
 import re
+import urllib.parse
 from pathlib import Path
 from typing import Any
 
@@ -184,6 +186,58 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen:
         expect(page.locator(".el-main")).to_have_text("Start again")
         assert sentences > 60
         assert not faults, "\n".join(faults)
+        assert not watched.errors
+
+
+#: Runs the timers of a page very often, so that they meet every state in which it is loading.
+EAGER_TIMERS = "{ const every = setInterval; window.setInterval = (task) => every(task, 40); }"
+#: Clicks without leaving the page any time in between.
+CLICK_ALL = """(selectors) => selectors.forEach((selector) =>
+    document.querySelector(selector).dispatchEvent(new MouseEvent("click", { bubbles: true })))"""
+
+
+@pytest.mark.parametrize("kind", ["stories", "playground", "homework"])
+def test_a_slow_device_loses_no_action_and_raises_no_alert(
+    browser: Any, stories: Path, kind: str
+) -> None:
+    path, chance = stories.with_stem(kind), random.Random(kind)
+    link = {"playground": "protocol=bully&", "homework": "task=stale_write&seed=102&"}.get(kind, "")
+    if kind != "stories":
+        getattr(el.classroom, f"write_{kind}")(path)
+    with Watched(browser, viewport={"width": 390, "height": 720}) as watched:
+        page, clicked = watched.page, []
+        page.add_init_script(EAGER_TIMERS)
+        page.goto(f"{path.as_uri()}#{link}event=20")
+        page.wait_for_selector(".el-less")
+        watched.context.new_cdp_session(page).send("Emulation.setCPUThrottlingRate", {"rate": 6})
+
+        def kept() -> list[int]:
+            parts = dict(urllib.parse.parse_qsl(page.evaluate("location.hash")))
+            actions = json.loads(parts.get("actions", "[]"))
+            return [action["node"] for *_, action in actions if action != "fork"]
+
+        for _ in range(2):
+            nodes = chance.choices([1, 2, 3], k=3)
+            first, *others = (f"[data-node='{n}']" for n in nodes)
+            page.evaluate(CLICK_ALL, [first, ".el-menu button:enabled", ".el-less"])
+            caption(page)
+            others.insert(chance.choice([1, 2]), chance.choice([".el-skip", ".el-freeze"]))
+            page.evaluate(CLICK_ALL, [*others, ".el-more"])
+            page.wait_for_selector(".el-less")
+            clicked += nodes
+            page.wait_for_function("() => location.hash.includes('event=')")
+            wait_until(lambda: kept() == clicked, f"the address has actions on {clicked}")
+        if kind == "stories":
+            page.evaluate(CLICK_ALL, [".el-less"])
+            for _ in range(2):
+                chapters = chance.sample(range(2, 9), 2)
+                buttons = [f"[aria-label^='Chapter {n}']" for n in chapters]
+                page.evaluate(CLICK_ALL, buttons)
+                page.wait_for_function("(n) => location.hash[1] == n", arg=chapters[-1])
+                page.evaluate(CLICK_ALL, [".el-freeze", "[data-node='2']"])
+                expect_role(page, 2, "frozen")
+                wait_until(lambda: kept() == [2], "the address has the action")
+        assert not page.locator(".el-notice").all_inner_texts()
         assert not watched.errors
 
 

@@ -80,7 +80,8 @@ def download(page: Any, button: str, path: Path) -> Path:
 
 def caption(page: Any) -> str:
     """The current sentence, once the view has loaded."""
-    return str(page.inner_text(".el-caption:not(:empty)")).replace("\u00a0", " ")
+    page.wait_for_selector(".el-scene .el-standing b")
+    return str(page.inner_text(".el-caption")).replace("\u00a0", " ")
 
 
 def expect_caption(page: Any, text: str) -> None:

@@ -24,8 +24,8 @@ ENGINE = FOLDER / "engine.wasm.gz"
 #: script.
 SCRIPTS = (
     "elements", "about", "sources", "cells", "marks", "layout", "animation", "sentences",
-    "simple_ring", "key", "simple", "ring", "space_time", "log", "inspector", "beside", "menus",
-    "page", "frame", "engine", "address", "saved",
+    "standing", "simple_ring", "key", "simple", "ring", "space_time", "log", "inspector", "beside",
+    "menus", "page", "frame", "engine", "address", "saved",
 )  # fmt: skip
 #: The files that only a page with its own data needs, such as the playground.
 DATA_SCRIPTS = ("histogram", "controls", "playground", "homework", "article")

@@ -192,8 +192,9 @@ function addressOf(frame, settings) {
     const { view, chapters, chapter } = frame, { source } = chapters[chapter];
     const parts = { ...settings }, actions = source.ownActions;
     const acted = actions.at(-1)?.[0] ?? 0;
+    if (view?.closed) return undefined;
     if (view?.state) parts.event = view.state.snapshot.event;
-    else if (view?.animation?.seconds && !view.acting) {
+    else if (view?.ready && !view.acting) {
         parts.at = Math.ceil(view.t * 1000) / 1000;
         // In a long run, the event spares the page from loading all events before it.
         const { event } = view.animation.stateAt(view.t);

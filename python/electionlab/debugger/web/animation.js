@@ -282,14 +282,17 @@ class RunAnimation {
             const pace = (routine ? PACE.routine : PACE.election) * scale;
             for (let i = slot(sent); i < slot(at); i++) if (weight[i] < pace) weight[i] = pace;
         }
-        this.sentences.forEach(({ at, text }, i) => {
-            const next = this.sentences[i + 1], from = slot(at),
-                until = slot(next ? next.at : this.to);
-            let sum = 0;
-            for (let k = from; k < until; k++) sum += weight[k];
-            const least = readingTime(text), most = next || this.complete ? MAX_WAIT : Infinity;
-            const stretch = sum < least ? least / sum : sum > most ? most / sum : 1;
-            if (stretch !== 1) for (let k = from; k < until; k++) weight[k] *= stretch;
+        const fit = (from, to, least, most) => {
+            const part = weight.subarray(from, to), sum = part.reduce((a, b) => a + b, 0);
+            const stretch = clip(sum, least, Math.max(least, most)) / sum;
+            part.forEach((own, k) => { part[k] = own * stretch; });
+        };
+        this.sentences.forEach(({ at, text, until = Infinity }, i) => {
+            const next = this.sentences[i + 1], end = slot(next ? next.at : this.to);
+            const gone = Math.min(slot(until), end);
+            const most = next || this.complete ? MAX_WAIT : Infinity;
+            fit(slot(at), gone, readingTime(text), most);
+            fit(gone, end, 0, most);
         });
         // Smooth the pace by slowing down the neighbours of slow parts. It then changes by at most
         // a factor of e in a third of a second.

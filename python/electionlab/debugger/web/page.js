@@ -111,13 +111,23 @@ class Page {
         this.renderStatus();
     }
 
+    // An action waits for the one before it, because at the same event it would replace that one.
     act(...actions) {
         this.menus.close();
+        return this.acted = Promise.allSettled([this.acted]).then(() => this.apply(actions));
+    }
+
+    async apply(actions) {
         const { snapshot, last } = this.state;
         if (snapshot.event < last) this.log.chunks.clear();
         this.say("");
-        return this.ask({ do: "act", actions, event: snapshot.event, unseen: this.unseen,
+        await this.ask({ do: "act", actions, event: snapshot.event, unseen: this.unseen,
             at_ms: Math.max(this.shown, snapshot.now) });
+    }
+
+    async less() {
+        await this.acted;
+        if (!this.closed) await this.frame.open("simple", this.frame.chapter, this.shown);
     }
 
     async step() {
@@ -229,6 +239,7 @@ class Page {
         this.time = make("span", { class: "el-time" });
         this.status = make("div", { class: "el-status", role: "status" });
         this.title = make("h2", { class: "el-title" });
+        this.standing = make("p", { class: "el-standing" });
         const heading = (text) => make("h2", { text });
         const panes = {
             diagram: ["Diagram", [heading("Space-time diagram"),
@@ -248,7 +259,8 @@ class Page {
                 head && make("div", { class: "el-head" }, ...head), body) }));
         this.root.classList.add("el-debugger");
         clear(this.root, make("div", { class: "el-desk" },
-            make("div", { class: "el-desk-top" }, this.title, make("div", { class: "el-bar" },
+            make("div", { class: "el-desk-top" }, make("div", {}, this.title, this.standing),
+            make("div", { class: "el-bar" },
                 menus.button("Run", () => menus.ofRun()),
                 live ? menus.button("Network", () => menus.ofNetwork()) : null,
                 live ? menus.button("Branches", () => menus.ofBranches()) : null,
@@ -256,7 +268,7 @@ class Page {
                 menus.button("Page", () => menus.ofPage()),
                 make("button", { type: "button", class: "el-less", text: "Less",
                     title: "Open the simple view",
-                    onclick: () => this.frame.open("simple", this.frame.chapter, this.shown) }))),
+                    onclick: () => this.less() }))),
             ring.svg, make("div", { class: "el-tabs" }, ...this.panes.map(({ tab }) => tab)),
             ...this.panes.map(({ pane }) => pane), this.status,
             make("div", { class: "el-foot" }, ...Object.values(this.bar),
@@ -478,16 +490,13 @@ class Page {
         this.bar.back.disabled = now === 0;
         this.bar.step.disabled = now === last &&
             (this.source.readOnly || !Object.keys(snapshot.pending).length);
-        const leaders = Object.entries(snapshot.nodes).filter(([, n]) => n.role === "leader");
-        const names = leaders.map(([n]) => this.about.name(n));
+        showStanding(this.standing, snapshot, this.about);
         const quorum = this.about.quorum
             ? `, quorum ${quorumOf(newestConfiguration(snapshot), this.about)}` : "";
-        const who = names.length > 1 ? `split brain: nodes ${names.join(", ")} act as leader`
-            : names.length ? `node ${names[0]} leads` : "no leader";
         const broken = snapshot.broken ? ` · violations: ${snapshot.broken}` : "";
         this.title.textContent =
             `${this.about.protocol}, ${this.about.seed ? `seed ${this.about.seed}` : "observed"}` +
-            `${branches.length > 1 ? `, branch ${branch + 1}` : ""} · ${who}${quorum}${broken}`;
-        this.title.classList.toggle("el-bad", names.length > 1 || snapshot.broken > 0);
+            `${branches.length > 1 ? `, branch ${branch + 1}` : ""}${quorum}${broken}`;
+        this.title.classList.toggle("el-bad", snapshot.broken > 0);
     }
 }

@@ -2,7 +2,7 @@
 //
 // The node comes first, one event a sentence, and "so" or "because" is written out. A sentence
 // claims only what its event's rows and the states around that event show, and predicts nothing.
-// So it stays true whatever the reader does to the run, and whatever bug the protocol has.
+// It has a condition, `holds(state)`, and leaves the screen at the first state that breaks it.
 
 const COUNTS = ["none", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
 const count = (n) => COUNTS[n] || String(n);
@@ -112,6 +112,16 @@ class Narration {
         return this.members.filter((n) => state.nodes[n].role === "leader");
     }
 
+    // The condition that these nodes are still what they are in `since`.
+    unchanged(nodes, since = this.after) {
+        return (state) => nodes.every((n) => ["role", "epoch", "leader", "voted_for"]
+            .every((field) => state.nodes[n][field] === since.nodes[n][field]));
+    }
+    // A sentence about a node, which can merge with the same sentence about other nodes.
+    mergeable(node, singular, plural) {
+        return { text: `Node ${this.name(node)} ${singular}`, nodes: [node], plural };
+    }
+
     // The voters, if a majority of them is a quorum, and null otherwise.
     voters(configuration = newestConfiguration(this.after)) {
         return (this.about.quorum || configuration) && !isJoint(configuration)
@@ -155,7 +165,8 @@ function raft(run) {
             }
             if (run.members.some((n) => run.before.nodes[n].role === "candidate" &&
                 run.before.nodes[n].epoch === term)) {
-                return `Node ${name} times out too, so it also asks for votes in term ${term}.`;
+                return run.mergeable(node, `times out too, so it also asks for votes in term ` +
+                    `${term}.`, `time out too, so they also ask for votes in term ${term}.`);
             }
             if (run.before.nodes[node].role === "candidate") {
                 return `Node ${name} has not won in time, so it asks again, in term ${term}.`;
@@ -362,14 +373,18 @@ function whyWaiting(run, crashed, state) {
 
 // --- all sentences of an animation ---------------------------------------------------------------
 
-// Returns the sentences about the current event. Every change of leader gets one, so that no
-// sentence stays on the screen after it has become false.
+// Returns the sentences about the current event.
 function tellEvent(run, narrator) {
     const { rows, before, after, animation } = run, texts = [];
     const action = rows.find((row) => row.kind === "action");
     const agreed = animation.settled(before), agrees = animation.settled(after);
     if (action || (agreed && !agrees)) run.said.clear();
-    if (action) texts.push(tellAction(run, action));
+    const tell = (one, holds) => one && texts.push({ ...(one.text ? one : { text: one }), holds });
+    if (action) {
+        // The sentence of a crash also says what the others know, or who still leads.
+        const others = before.nodes[action.node]?.role === "leader" ? run.members : run.leaders();
+        tell(tellAction(run, action), run.unchanged(action.action === "crash" ? others : []));
+    }
     const changed = (n, from, to) => from.nodes[n].role === "leader" &&
         !["leader", "paused"].includes(to.nodes[n].role);
     const rises = new Set(run.members.filter((n) => changed(n, after, before)));
@@ -379,37 +394,43 @@ function tellEvent(run, narrator) {
             : STEPS_DOWN_NOTE.test(row.note) ? falls : null;
         const text = tellNote(run, narrator, row, explains?.has(row.node));
         if (text) explains?.delete(row.node);
-        texts.push(text);
+        tell(text, run.unchanged([row.node]));
     }
-    if (family(run.about) === "kubernetes_lease") texts.push(tellTakeover(run));
+    if (family(run.about) === "kubernetes_lease") {
+        tell(tellTakeover(run), run.unchanged(run.sends.map((row) => row.node)));
+    }
     // In some protocols, every node starts as its own leader. That is not worth a sentence each.
     const crowd = run.leaders(animation.stateAt(after.now)).length > 1;
     for (const n of rises) {
         if (crowd && rows[0].kind === "start") run.unnamed.add(n);
-        else texts.push(`Node ${run.name(n)} leads.`);
+        else tell(run.mergeable(n, "leads.", "lead."), run.unchanged([n]));
     }
     for (const n of falls) {
-        if (!run.unnamed.delete(n) || agreed) texts.push(`Node ${run.name(n)} steps down.`);
+        if (run.unnamed.delete(n) && !agreed) continue;
+        tell(run.mergeable(n, "steps down.", "step down."),
+            (state) => state.nodes[n].role !== "leader");
     }
     for (const { invariant } of rows.filter(({ kind }) => kind === "violation")) {
-        texts.push(run.once(invariant, "This must never happen: it breaks the rule " +
+        tell(run.once(invariant, "This must never happen: it breaks the rule " +
             `“${invariant.replaceAll("_", " ")}”.`));
     }
-    if (agreed && !agrees && !texts.some(Boolean)) {
-        texts.push(`Not every node follows node ${run.name(run.leaders(before)[0])} now.`);
+    if (agreed && !agrees && !texts.length) {
+        tell(`Not every node follows node ${run.name(run.leaders(before)[0])} now.`,
+            (state) => !animation.settled(state));
     }
     if (agrees && !agreed) {
         const outage = animation.outages.find(({ event }) => event === after.event);
         const [leader] = run.leaders();
         const who = run.live().every((n) => membershipOf(n, after, run.about) === "voter");
         run.unnamed.clear();
-        texts.push(`Every live ${who ? "node" : "voter"} follows node ${run.name(leader)}` +
-            `${outage ? `, ${Math.round(outage.to - outage.from)} ms after the crash` : ""}.`);
+        tell(`Every live ${who ? "node" : "voter"} follows node ${run.name(leader)}` +
+            `${outage ? `, ${Math.round(outage.to - outage.from)} ms after the crash` : ""}.`,
+            (state) => animation.settled(state) && state.nodes[leader].role === "leader");
     }
-    return texts.filter(Boolean);
+    return texts;
 }
 
-// Returns {at, text} for every sentence, in the order of time.
+// Returns {at, until, text} for every sentence, in the order of time.
 function sentencesOf(animation) {
     const { about, rows, states, bookmarks, freeFrom } = animation, first = states[0].event;
     const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
@@ -420,7 +441,8 @@ function sentencesOf(animation) {
     // Adds a sentence about a slightly later state. It is dropped if another sentence comes first.
     const later = (tell) => {
         const since = run.after.now, at = since + 10 * animation.flight;
-        if (at < end.now || animation.complete) say(at, tell(animation.stateAt(at)), { since });
+        const text = (at < end.now || animation.complete) && tell(animation.stateAt(at));
+        say(at, text, { since, holds: (state) => tell(state) === text });
     };
 
     if (!found.length && first === 0) {
@@ -431,7 +453,8 @@ function sentencesOf(animation) {
         const leaders = run.leaders();
         say(states[0].now, !leaders.length ? "Nobody leads at this moment."
             : `${capital(run.group(leaders))} ${leaders.length > 1 ? "lead" : "leads"}` +
-                `${animation.settled(states[0]) ? ", and the others follow it" : ""}.`);
+                `${animation.settled(states[0]) ? ", and the others follow it" : ""}.`,
+        { holds: run.unchanged(run.members) });
     }
     let invited = 0; // the leader that the reader was last invited to crash
     for (let i = 0, next = 0; i < rows.length; i = next) {
@@ -440,7 +463,7 @@ function sentencesOf(animation) {
         const { before, after } = run, texts = tellEvent(run, narrator);
         if (after.event <= freeFrom) continue;
         const action = run.rows.find((row) => row.kind === "action");
-        texts.forEach((text, k) => say(after.now, text, { interrupts: action && k === 0 }));
+        texts.forEach((one, k) => say(after.now, one.text, { ...one, interrupts: action && !k }));
         if (action?.action === "crash" && before.nodes[action.node].role === "leader") {
             later((state) => whyWaiting(run, action.node, state));
         }
@@ -457,7 +480,34 @@ function sentencesOf(animation) {
         run.live(end).length) {
         say(end.now, "No timer is running and no message is in flight, so nobody is elected.");
     }
-    return scheduled(found, animation);
+    return retired(scheduled(merged(found, run), animation), animation);
+}
+
+// Joins equal sentences that follow each other closely. The result appears with the last of them.
+function merged(found, run) {
+    const { animation } = run, kept = [];
+    for (const one of found) {
+        const last = kept.at(-1);
+        if (one.plural && one.plural === last?.plural && one.at - last.at < 2 * animation.flight &&
+            !last.nodes.includes(one.nodes[0]) && last.holds(animation.stateAt(one.at))) {
+            const nodes = [...kept.pop().nodes, ...one.nodes].sort((a, b) => a - b);
+            kept.push({ ...one, nodes, text: `${capital(run.group(nodes))} ${one.plural}`,
+                holds: (state) => last.holds(state) && one.holds(state) });
+        } else kept.push(one);
+    }
+    return kept;
+}
+
+// Ends each sentence at the next one, or earlier if it stops being true.
+function retired(sentences, { states }) {
+    return sentences.map(({ at, text, holds }, i) => {
+        let until = sentences[i + 1]?.at ?? Infinity;
+        const first = Math.max(bisect(states.length, (k) => states[k].now > at) - 1, 0);
+        for (let k = first; holds && states[k]?.now < until; k++) {
+            if (!holds(states[k])) until = states[k].now;
+        }
+        return { at, until, text };
+    }).filter(({ at, until }, i) => until > at || i === 0);
 }
 
 // Sorts the sentences by time. Simultaneous sentences share the time until the next event, but an
@@ -476,8 +526,8 @@ function scheduled(found, animation) {
         const after = states[bisect(states.length, (k) => states[k].now > at + instant)]?.now ??
             at + 10 * animation.flight;
         const until = Math.min(after, spoken[next]?.at ?? Infinity);
-        together.forEach(({ text }, k) => sentences.push(
-            { at: at + ((until - at) * k) / together.length, text: unbroken(text) }));
+        together.forEach(({ text, holds }, k) => sentences.push(
+            { at: at + ((until - at) * k) / together.length, text: unbroken(text), holds }));
     }
     return sentences;
 }

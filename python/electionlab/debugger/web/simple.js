@@ -1,4 +1,4 @@
-// The simple view, which opens first. It shows one sentence, one button and the animated ring.
+// The simple view, which opens first. It shows who leads, one sentence, one button and the ring.
 //
 // It plays a preview of the coming events without changing the run. Only a click on a node, or on
 // "More", advances the run to the moment on screen.
@@ -10,6 +10,7 @@ const ICONS = {
 const MAX_IDLE_SECONDS = 180; // playback pauses after this many seconds without a new sentence
 // Limits the work for a moment beyond the run's end, to 3,000 events if few messages are in flight.
 const MAX_PREVIEW = 180_000;
+const MAX_NAMED_LANES = 5; // more lanes are too thin for text
 
 const iconButton = (name, title, action) => make("button",
     { type: "button", class: `el-${name}`, "aria-label": title, title, onclick: action },
@@ -26,6 +27,8 @@ class SimpleView {
         this.frame = frame;
         this.seconds = 0;
         this.playing = false;
+        this.queue = Promise.resolve();
+        this.acting = 0; // the number of the reader's requests that are not finished
         this.undone = []; // events to go back to, for "Undo"
         this.quiet = matchMedia("(prefers-reduced-motion: reduce)").matches;
         this.build();
@@ -35,7 +38,26 @@ class SimpleView {
         return this.chapters[this.chapter].source;
     }
     get t() {
-        return this.animation.timeAt(this.seconds);
+        const t = this.animation.timeAt(this.seconds), { exact } = this;
+        return this.seconds >= exact?.seconds ? Math.max(t, exact.t) : t;
+    }
+    // The conversion to seconds and back rounds. A time just before an action would make the next
+    // action replace it, so the exact time is kept.
+    set t(t) {
+        this.seconds = this.animation.secondsAt(t);
+        this.exact = { t, seconds: this.seconds };
+    }
+
+    // Runs the reader's requests one after another, so that a slow device loses none of them.
+    enqueue(task) {
+        this.acting++;
+        const done = this.queue.then(() => this.loading).then(() => this.closed || task())
+            .finally(() => {
+                this.acting--;
+                this.render();
+            });
+        this.queue = done.catch(() => {}); // the caller gets the error
+        return done;
     }
 
     // --- the page --------------------------------------------------------------------------------
@@ -53,24 +75,25 @@ class SimpleView {
             ...this.chapters.map(({ title }, i) =>
                 make("option", { value: i, text: `${i + 1}. ${title}` }))) : null;
         this.title = make("h2", {});
+        this.standing = make("p", { class: "el-standing", "aria-live": "polite" });
         this.caption = make("p", { class: "el-caption", "aria-live": "polite" });
         this.main = make("button",
             { type: "button", class: "el-main", onclick: () => this.next() });
         this.hint = make("p", { class: "el-hint" });
         this.ring = new SimpleRing(this);
-        this.playButton = iconButton("play", "Play", () => this.play(!this.playing));
+        this.playButton = iconButton("play", "Play", () => this.togglePlay());
         this.tenures = make("div", { class: "el-tenures" });
         this.outage = make("div", { class: "el-outage", hidden: true }, make("span", {}));
         this.key = new KeyPanel(this);
         this.head = make("div", { class: "el-playhead" });
         this.slider = make("input", { type: "range", min: 0, max: 1000, step: 1,
-            "aria-label": "Time", oninput: (e) => {
+            "aria-label": "Time", oninput: ({ target: { value } }) => this.enqueue(() => {
+                this.seconds = Math.min((this.axis * value) / 1000, this.animation.length);
                 this.play(false);
-                this.seconds = Math.min((this.axis * e.target.value) / 1000, this.animation.length);
-                this.render();
-            } });
-        this.line = make("div", { class: "el-line" }, this.tenures, this.outage, this.head,
-            this.slider);
+            }) });
+        this.names = make("div", { class: "el-lane-names", "aria-hidden": true });
+        this.line = make("div", { class: "el-line" }, this.names, this.tenures, this.outage,
+            this.head, this.slider);
         this.clock = make("span", { class: "el-clock" });
         const text = (label, title, action, name) => make("button",
             { type: "button", class: name, title, text: label, onclick: action });
@@ -82,14 +105,15 @@ class SimpleView {
                 this.key.button,
                 text("A+", "Enlarge for a projector", () => this.frame.enlarge(), "el-enlarge"),
                 text("More", "Open the full debugger", () => this.more(), "el-more")),
-            make("section", { class: "el-words" }, this.title, this.caption, this.main, this.hint),
+            make("section", { class: "el-words" }, this.title, this.standing, this.caption,
+                this.main, this.hint),
             this.ring.svg, this.key.root,
             make("footer", { class: "el-foot" },
                 iconButton("back", "Previous sentence (←)", () => this.sentence(-1)),
                 this.playButton, iconButton("skip", "Next sentence (→)", () => this.sentence(1)),
                 this.line, this.clock)));
         this.root.addEventListener("keydown", (e) => this.onKey(e));
-        this.watchSize = new ResizeObserver(() => this.animation && this.drawTenures());
+        this.watchSize = new ResizeObserver(() => this.render());
         this.watchSize.observe(this.line);
         this.watchVisibility =
             new IntersectionObserver(([entry]) => { this.hidden = !entry.isIntersecting; });
@@ -106,11 +130,11 @@ class SimpleView {
         const { target, key } = event;
         if (target.matches("input, select, .el-cells-table")) return;
         if (event.ctrlKey || event.metaKey || event.altKey) return;
-        if (key === "Escape" && this.side) return this.choose(null);
+        if (key === "Escape" && (this.side || this.freezing)) return this.choose(null);
         if (key === " " && target.matches("button, [role=button]")) return;
         const does = { ArrowLeft: () => this.sentence(-1), ArrowRight: () => this.sentence(1),
             n: () => this.next(),
-            " ": () => this.play(!this.playing) }[key];
+            " ": () => this.togglePlay() }[key];
         if (!does || !this.animation?.states.length) return;
         event.preventDefault();
         event.stopPropagation();
@@ -119,12 +143,17 @@ class SimpleView {
 
     // --- chapters and their animations -----------------------------------------------------------
 
-    async open(chapter, moment) {
+    open(chapter, moment) {
+        return this.enqueue(() => this.loadChapter(chapter, moment));
+    }
+
+    async loadChapter(chapter, moment) {
+        this.ready = this.freezing = false;
         this.chapter = (chapter + this.chapters.length) % this.chapters.length;
         this.frame.chapter = this.chapter;
         if (moment === undefined) this.source.restart?.();
         const turn = this.turn = {}, reply = await this.source.ask({ do: "hello" });
-        if (this.turn !== turn || this.closed) return;
+        if (this.closed) return;
         if (!reply.about) throw new Error(reply.error);
         this.about = new About(reply.about);
         this.undone = [];
@@ -147,36 +176,38 @@ class SimpleView {
         const now = this.story || this.source.readOnly ? 0 : reply.snapshot.event;
         const wanted = moment ?? (now ? reply.snapshot.now : 0);
         await this.load(now > 1000 ? now - 150 : 0);
-        const short = () => this.animation.last < lastMark || (this.animation.to < wanted &&
+        const short = () => this.animation.last < lastMark || (this.animation.until <= wanted &&
             (this.animation.last < reply.last ||
                 this.animation.states.reduce((n, s) => n + 50 + pendingIn(s), 0) < MAX_PREVIEW));
         for (let more = 0; more < 99 && !this.animation.complete && short(); more++)
             await this.load();
-        if (this.turn !== turn || this.closed || !this.animation.states.length) return;
-        this.axis = 0;
+        if (this.closed || !this.animation.states.length) return;
+        this.axis = this.drawnAxis = 0;
         this.ring.build();
         this.key.show(false);
         this.cells?.root.remove();
         this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
         if (reply.snapshot.nodes[1].log) this.ring.svg.after(this.cells.root);
-        const shown = Math.max(wanted, this.animation.from);
-        this.seconds = this.animation.secondsAt(shown);
+        this.t = clip(wanted, this.animation.from, this.animation.to);
+        this.ready = true;
         this.play(moment === undefined && !this.quiet);
         this.tick(turn);
     }
 
     // Loads the next batch of events, or the batch that begins at the event `from`.
-    async load(from) {
-        if (this.loading) return;
-        this.loading = true;
-        const animation = this.animation, t = animation.states.length ? this.t : null;
+    load(from) {
+        return this.loading ??= this.loadBatch(from).finally(() => { this.loading = null; });
+    }
+
+    async loadBatch(from) {
+        const { animation } = this;
         const reply = await this.source.ask({ do: "animation", event: from ?? animation.last });
-        this.loading = false;
+        const t = this.ready ? this.t : null;
         if (reply.error) {
             this.say(reply.error);
             animation.complete = true;
         }
-        if (reply.error || animation !== this.animation || this.closed) return;
+        if (reply.error || this.closed) return;
         animation.add(reply);
         if (!animation.complete && this.source.isCrowded?.(animation.states.at(-1))) {
             animation.complete = true;
@@ -185,18 +216,24 @@ class SimpleView {
         }
         if (t === null) return;
         // The pace may have changed, so keep the simulated time and recompute the seconds.
-        this.seconds = animation.secondsAt(t);
-        this.drawTenures();
+        this.t = t;
+        this.drawnAxis = null;
     }
 
     // --- playing ---------------------------------------------------------------------------------
 
+    togglePlay() {
+        return this.enqueue(() => {
+            const { complete, length } = this.animation;
+            if (!this.playing && complete && this.seconds >= length - 0.01) this.seconds = 0;
+            this.play(!this.playing);
+        });
+    }
+
     play(on) {
-        const { animation } = this;
-        if (on && this.side) this.choose(null);
+        if (on && (this.side || this.freezing)) this.choose(null);
         this.playing = on;
         this.stopAt = Infinity;
-        if (on && animation.complete && this.seconds >= animation.length - 0.01) this.seconds = 0;
         put(this.playButton, { title: on ? "Pause (space)" : "Play (space)",
             "aria-label": on ? "Pause" : "Play" }, []);
         this.playButton.querySelector("path").setAttribute("d", ICONS[on ? "pause" : "play"]);
@@ -208,7 +245,7 @@ class SimpleView {
         let last = performance.now();
         const frame = (now) => {
             if (this.turn !== turn || this.closed) return;
-            const passed = Math.min((now - last) / 1000, 0.1);
+            const passed = clip((now - last) / 1000, 0, 0.1);
             last = now;
             if (this.playing && !this.hidden && !this.acting) this.advance(passed);
             requestAnimationFrame(frame);
@@ -235,6 +272,10 @@ class SimpleView {
     // Moves to the previous or next sentence. If playback is paused, it plays the next sentence and
     // pauses again.
     sentence(way) {
+        this.enqueue(() => { this.moveBySentence(way); });
+    }
+
+    moveBySentence(way) {
         const { animation } = this, now = this.sentenceNow(),
             starts = (i) => animation.secondsAt(animation.sentences[i].at) + 0.002;
         const begun = this.seconds - starts(now) > 1.2;
@@ -246,8 +287,8 @@ class SimpleView {
         if (way < 0 || (this.playing && this.stopAt === Infinity) ||
             this.quiet) return this.render();
         this.play(true);
-        this.stopAt =
-            to + 1 < animation.sentences.length ? starts(to + 1) - 0.01 : animation.length;
+        const end = Math.min(animation.sentences[to].until, animation.to);
+        this.stopAt = Math.max(animation.secondsAt(end) - 0.01, this.seconds);
         return undefined;
     }
 
@@ -270,7 +311,7 @@ class SimpleView {
     }
 
     next() {
-        this.nextStep()[1]();
+        this.enqueue(() => { this.nextStep()[1](); });
     }
 
     // --- injecting faults ------------------------------------------------------------------------
@@ -280,15 +321,26 @@ class SimpleView {
         return !this.source.readOnly && !this.source.ruledOut?.includes(action);
     }
 
-    // Crashes a live node, or restarts a crashed one, at the moment on screen.
+    // The action that a click applies to a node with this role.
+    actionOn(role) {
+        return { down: "restart", absent: "restart", paused: "resume" }[role] ??
+            (this.freezing ? "pause" : "crash");
+    }
+
     toggleCrash(node) {
         if (this.side) {
             if (!this.side.delete(node)) this.side.add(node);
             return this.choose(this.side);
         }
-        const { role } = this.animation.nodeAt(node, this.t);
-        return this.act({ action: role === "down" || role === "absent" ? "restart" : "crash",
-            node: this.about.label(node) });
+        // Between two chapters, the click was meant for a run that the reader has left.
+        if (!this.ready) return undefined;
+        return this.enqueue(() => this.apply({ node: this.about.label(node),
+            action: this.actionOn(this.animation.nodeAt(node, this.t).role) }));
+    }
+
+    beginFreeze() {
+        this.freezing = true;
+        this.play(false);
     }
 
     // Lets the reader choose the nodes to cut off. It suggests the largest minority that has the
@@ -304,6 +356,7 @@ class SimpleView {
 
     choose(side) {
         this.side = side;
+        this.freezing = false;
         this.root.classList.toggle("el-choosing", Boolean(side));
         for (const { n, halo } of this.ring.nodes) {
             if (side) halo.setAttribute("aria-pressed", side.has(n));
@@ -324,45 +377,51 @@ class SimpleView {
             groups: groups.map((group) => group.map((n) => about.label(n))) });
     }
 
-    async act(action) {
-        if (this.source.readOnly || this.acting) return;
+    act(action) {
+        return this.enqueue(() => this.apply(action));
+    }
+
+    async apply(action) {
+        if (this.source.readOnly) return;
         const { animation, t } = this, { event } = animation.stateAt(t);
         const before = { event, t, bookmarks: animation.bookmarks, freeFrom: animation.freeFrom };
+        const replaces = this.source.ownActions?.some(([after]) => after >= event);
         const done = await this.change({ do: "act", event, at_ms: t, actions: [action] }, before);
         if (!done) return;
-        this.undone.push(before);
+        this.undone.push({ ...before, replaces });
         this.play(true);
     }
 
-    async undo() {
-        const before = this.undone.pop();
-        await this.change({ do: "undo", event: before.event }, before);
-        this.play(true);
+    undo() {
+        return this.enqueue(async () => {
+            const before = this.undone.pop();
+            if (before) await this.change({ do: "undo", event: before.event }, before);
+            this.play(true);
+        });
     }
 
     // Sends a request that changes the run, and reloads the animation from that event on.
     async change(request, { event, t, bookmarks, freeFrom }) {
-        const { animation } = this;
-        this.acting = true;
-        const reply = await this.source.ask(request);
+        const { animation } = this, reply = await this.source.ask(request);
         if (reply.error) this.say(reply.error);
         else {
-            while (this.loading) await new Promise(requestAnimationFrame);
             this.title.textContent = this.chapters[this.chapter].title;
             animation.cutAfter(event);
             if (request.do === "undo") Object.assign(animation, { bookmarks, freeFrom });
             await this.load(event);
-            this.seconds = animation.secondsAt(t);
+            // The engine rounds the time of an action to nanoseconds.
+            this.t = request.do === "act" ? reply.snapshot.now : t;
         }
-        this.acting = false;
         return !reply.error;
     }
 
-    async more() {
-        this.play(false);
-        const t = this.t;
-        await this.source.ask({ do: "seek", event: this.animation.stateAt(t).event, at_ms: t });
-        this.frame.open("full", this.chapter, t);
+    more() {
+        return this.enqueue(async () => {
+            this.play(false);
+            const { t } = this, { event } = this.animation.stateAt(t);
+            await this.source.ask({ do: "seek", event, at_ms: t });
+            await this.frame.open("full", this.chapter, t);
+        });
     }
 
     // Shows a message in place of the hint for a few seconds.
@@ -374,14 +433,21 @@ class SimpleView {
 
     // --- drawing ---------------------------------------------------------------------------------
 
-    render() {
-        const { animation, seconds } = this;
-        if (!animation?.states.length || !this.ring.nodes) return;
-        const t = this.t, sentence = this.side
+    renderWords() {
+        const { animation, t } = this, told = animation.sentences[this.sentenceNow()];
+        showStanding(this.standing, animation.stateAt(t), this.about);
+        const sentence = this.side
             ? "The marked nodes will be cut off from the others. Click a node to change sides."
-            : animation.sentences[this.sentenceNow()]?.text ?? "";
+            : this.freezing ? "Click a node to freeze it. Another click wakes it up."
+            : t < told?.until ? told.text : "";
         if (this.caption.textContent !== sentence) this.caption.textContent = sentence;
-        const [words] = this.nextStep();
+    }
+
+    render() {
+        if (!this.ready || this.acting || this.closed) return;
+        const { animation, seconds, t } = this;
+        this.renderWords();
+        const [words] = this.nextStep(), wide = this.line.clientWidth;
         if (this.main.textContent !== words) this.main.textContent = words;
         this.main.classList.toggle("el-ready",
             Boolean(this.side) || this.sentenceNow() >= animation.sentences.length - 1);
@@ -396,15 +462,20 @@ class SimpleView {
         this.slider.value = 10 * share;
         this.slider.setAttribute("aria-valuetext", `${t.toFixed(0)} ms`);
         this.clock.textContent = t < 9999.5 ? `${t.toFixed(0)} ms` : `${(t / 1000).toFixed(1)} s`;
-        if (this.drawnAxis !== this.axis) this.drawTenures();
+        if (this.drawnAxis !== this.axis) this.drawLanes();
+        for (const { bar, left, right, word } of this.periods) {
+            const room = (Math.min(right, share / 100) - left) * wide;
+            const text = room > 7 * word.length + 8 ? word : "";
+            if (bar.textContent !== text) bar.textContent = text;
+        }
         this.drawOutage(animation.outages.findLast(({ to }) => to <= t + 1e-6));
         this.renderHint(animation.stateAt(t).cuts.length > 0);
     }
 
     renderHint(isSplit) {
-        const { source, side, undone } = this;
+        const { source, side, undone, freezing } = this, replaces = undone.at(-1)?.replaces;
         const hint = String([source.readOnly, source.ruledOut,
-            undone.length > 0, isSplit, Boolean(side)]);
+            undone.length > 0, isSplit, Boolean(side), freezing, replaces]);
         if (this.hinted === hint) return;
         this.hinted = hint;
         const link = (name, text, onclick) =>
@@ -412,13 +483,17 @@ class SimpleView {
         const focused = this.hint.contains(document.activeElement);
         if (source.readOnly) {
             clear(this.hint, `This page is a replay, because ${source.whyReplay}.`);
-        } else if (side) clear(this.hint, link("cancel", "Cancel", () => this.choose(null)));
-        else {
+        } else if (side || freezing) {
+            clear(this.hint, link("cancel", "Cancel", () => this.choose(null)));
+        } else {
             clear(this.hint,
                 this.suggests("crash") && make("span", { text: "Click a node to crash it." }),
+                this.suggests("pause") &&
+                    link("freeze", "Freeze a node", () => this.enqueue(() => this.beginFreeze())),
                 isSplit ? link("heal", "Heal the network", () => this.act({ action: "heal" }))
                     : this.about.actors > 1 && this.suggests("partition") &&
-                    link("split", "Split the network", () => this.beginSplit()),
+                    link("split", "Split the network", () => this.enqueue(() => this.beginSplit())),
+                replaces && make("span", { text: "This action replaced your later ones." }),
                 undone.length && link("undo", "Undo", () => this.undo()));
         }
         if (focused) this.root.focus({ preventScroll: true });
@@ -434,23 +509,22 @@ class SimpleView {
         this.outage.firstChild.textContent = `${Math.round(outage.to - outage.from)} ms`;
     }
 
-    drawTenures() {
-        if (!this.axis) return;
-        this.drawnAxis = this.axis;
-        const { animation } = this, tenures = animation.tenures();
-        clear(this.tenures, ...tenures.map(({ node, from, to }, i) => {
-            const beside =
-                tenures.some((other, k) => k !== i && other.from < to && from < other.to);
-            const left = animation.secondsAt(from) / this.axis,
-                width = (animation.secondsAt(to) - animation.secondsAt(from)) / this.axis;
-            const name = this.about.shortName(node, 11);
-            const room = width * this.line.clientWidth - 8 * name.length;
-            const bar = make("div",
-                { class: `el-tenure ${beside ? (i % 2 ? "el-lower" : "el-upper") : ""}`,
-                text: room > 132 ? `Node ${name} leads` : room > 16 ? name : "" });
-            bar.style.left = `${100 * left}%`;
-            bar.style.width = `${100 * width}%`;
-            return bar;
+    // The timeline has a lane for each member, as in the articles.
+    drawLanes() {
+        const { animation, about, axis } = this, { order } = about.topology;
+        const hasWords = order.length <= MAX_NAMED_LANES;
+        this.drawnAxis = axis;
+        clear(this.names, ...order.map((n) =>
+            make("div", {}, make("span", { text: hasWords && about.shortName(n, 2) }))));
+        this.periods = order.flatMap((n, lane) => animation.roles[n].flatMap((period, i, all) => {
+            const { at, role } = period, [left, right] = [at, all[i + 1]?.at ?? animation.to]
+                .map((t) => animation.secondsAt(t) / axis);
+            if (!STATUS[role] || right <= left || animation.nodeAt(n, at).role !== role) return [];
+            const bar = make("div", { class: "el-stint", "data-role": role });
+            Object.assign(bar.style, { left: `${100 * left}%`, width: `${100 * (right - left)}%`,
+                top: `${(100 * lane) / order.length}%`, height: `${92 / order.length}%` });
+            return { bar, left, right, word: hasWords ? STATUS[role] : "" };
         }));
+        clear(this.tenures, ...this.periods.map(({ bar }) => bar));
     }
 }

@@ -7,6 +7,7 @@
 const NAME_LENGTH = 7;
 const STATUS = { down: "crashed", absent: "not started", paused: "frozen", leader: "leader",
     candidate: "candidate" };
+const VERBS = { crash: "crash it", restart: "restart it", pause: "freeze it", resume: "wake it" };
 const BADGES = { down: CRASH_MARK, paused: "M22-31v14m9-14v14" };
 const MAX_SEATS = 15, MAX_RING_LABELS = 40;
 
@@ -31,6 +32,8 @@ class SimpleRing {
         this.client = draw("g", { class: "el-client" });
         this.layer = draw("g", {});
         this.flying = new Map();
+        this.ways = draw("g", { class: "el-ways" });
+        this.arrows = new Map();
         const widest = about.quorum ? "2 of 5 votes"
             : about.quorum_kind === "service" ? STATUS.down : STATUS.candidate;
         this.space = { lines: 1, heights: [], width: widthOf(widest, WORDS.font) };
@@ -41,7 +44,7 @@ class SimpleRing {
         // A message that arrives slides under a member, but a watch ends inside a service's box.
         const groups = this.nodes.map((node) => node.g);
         clear(this.svg, this.edges, this.wall, this.links, ...groups.slice(about.members),
-            this.watches, this.client, this.layer, ...groups.slice(0, about.members));
+            this.watches, this.ways, this.client, this.layer, ...groups.slice(0, about.members));
         this.arrange();
     }
 
@@ -168,7 +171,7 @@ class SimpleRing {
     drawNode(parts, place, reads, t, s) {
         const { about, animation } = this.view, { n, box } = parts, state = animation.nodeAt(n, t);
         const { role, node, tally, membership } = state, { values = [] } = node;
-        const verb = role === "down" || role === "absent" ? "restart it" : "crash it";
+        const verb = VERBS[this.view.actionOn?.(role)] ?? "";
         const lines = box ? values.map(({ name, text }) => [name, text])
             : this.wordsOf(state, reads.find((read) => read.node === n));
         const epoch = box || role === "down" || !this.layout.hasWords ? ""
@@ -304,7 +307,7 @@ class SimpleRing {
         const clearOf = (n) => (this.layout.boxes[n] ? ry / Math.max(Math.abs(y), 0.4)
             : ry + (rx - ry) * Math.abs(x));
         const start = Math.min(clearOf(from), 0.6 * length);
-        const way = start + share * Math.max(length - start - clearOf(to), 0.4 * length);
+        const way = start + share * Math.max(length - start - clearOf(to) - 10, 0.25 * length);
         // The path is curved, so that messages in opposite directions do not overlap.
         const bow = Math.min(0.5 * length, 60) * share * (1 - share);
         return { x: p.x + x * way - y * bow, y: p.y + y * way + x * bow, rx, ry };
@@ -331,12 +334,23 @@ class SimpleRing {
         return new Set(open);
     }
 
+    // Lays a message's arrow from its sender through its place to its receiver.
+    route(key, from, at, to) {
+        this.arrows.get(key).setAttribute("d",
+            `M${from.x} ${from.y}L${at.x} ${at.y}${arrowPath(at, to, 9 * this.layout.textScale)}`);
+    }
+
     drawMessages(places, t, s) {
         const messages = this.view.animation.messagesAt(t, s)
             .map((message) => ({ ...message, box: this.boxOf(message, places) }));
         const open = this.labelled(messages, places), gone = new Set(this.flying.keys());
+        this.arrows = new Map(messages.map(({ key, sign, faded }) => [key,
+            draw("path", { class: `el-arrow el-says-${sign}`, "stroke-opacity": 1 - faded })]));
+        clear(this.ways, ...this.arrows.values());
         for (const message of messages) {
             const { key, sign, label, faded, box } = message;
+            const [from, to] = this.ends(message.from, message.to, places);
+            this.route(key, from, box, to);
             gone.delete(key);
             if (!this.flying.has(key)) {
                 this.flying.set(key, draw("g", {}, draw("g", {})));
