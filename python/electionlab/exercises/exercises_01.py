@@ -1,106 +1,105 @@
-"""Exercises for notebook 1: why elect, and what can go wrong."""
+"""Exercises for notebook 1: Bully and rings."""
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
 from electionlab.actions import Action
+from electionlab.classroom.questions import run_election
 from electionlab.cluster.cluster import Cluster
-from electionlab.exercises import Finding, Judgement, chosen, exercise, forms, right, takes, wrong
-from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.exercises import Judgement, exercise, forms, right, takes, too, wrong
+from electionlab.exercises.rules import bully_answer
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
+
+_MESSAGES = ("Election", "Ok", "Coordinator")
+_MESSAGES_WANTED = 20
 
 
-def _split_bully() -> Cluster:
-    cluster = Cluster(PROTOCOLS["bully"](nodes=5), seed=1, initial_leader=5)
-    cluster.run(until=100)
-    cluster.partition([1, 2], [3, 4, 5])
-    cluster.run(until=1000)
+@exercise("""
+    1.1: a whole number
+
+    A cluster has eight nodes. Node 8, the leader, has crashed, and node 3 notices first. How many
+    messages are sent in total before everyone follows the new leader?
+
+    - there are m = 5 nodes above node 3, including the crashed one.
+    - add up m(m+1)/2 ELECTION messages, m(m-1)/2 OK messages and the COORDINATOR messages.
+    - node 7 sends COORDINATOR to each of the six nodes below it.
+""")
+@takes(forms.whole())
+def _judge_messages(answer: int) -> Judgement:
+    election = run_election(PROTOCOLS["bully"](nodes=8), noticed_by=3)
+    if answer != election.total_messages:
+        why = f"{too(answer, election.total_messages)} Count the messages in this run."
+        return wrong(why, election.cluster, messages=_MESSAGES)
+    said = ", ".join(f"{count} {kind}" for kind, count in election.messages.items())
+    return right(f"the nodes send {answer} messages ({said}).")
+
+
+def _run_election(protocol: Protocol) -> Cluster:
+    cluster = Cluster(protocol, seed=1)
+    cluster.run_until_leader(1e9, agreed=True)
     return cluster
 
 
 @exercise("""
-    1.1: a list of two nodes, such as [1, 3]
+    1.2: a list of the numbers 1 to 7 in some order
 
-    Five nodes run Bully, and node 5 is the leader. The network splits into {1, 2} and {3, 4, 5}.
-    Which two nodes are leaders a second later?
+    Arrange seven nodes in a ring so that Chang–Roberts sends exactly 20 ELECTION messages.
 
-    - a Bully node does not count how many other nodes it can reach.
-    - each side elects its own highest node.
+    - each number travels until it reaches a higher node, so the 7 makes all seven hops.
+    - ascending order takes 13 messages and descending order takes 28. Start with one of them and
+      swap nodes.
+    - put the 7 first, then a few numbers in descending order, and then the rest in ascending order.
 """)
-@takes(forms.nodes(5))
-def _judge_leaders(answer: list[int]) -> Judgement:
-    cluster = _split_bully()
-    findings = {
-        number: Finding(node.role == "leader", f"that node ends as a {node.role}", cluster)
-        for number, node in cluster.nodes.items()
-    }
-    return chosen(answer, findings, "each side follows its highest node, so nodes 2 and 5 lead.")
-
-
-def _run_after_crashes(crashes: Iterable[Action], seed: int) -> tuple[bool, Cluster]:
-    """Returns whether the nodes that survive the crashes follow a leader, and their run."""
-    cluster = Cluster(PROTOCOLS["raft"](nodes=5), seed=seed, initial_leader=1)
-    cluster.run(until=100)
-    for crash in crashes:
-        cluster.act(crash)
-    cluster.run_for(100)
-    return bool(cluster.run_until_leader(3000, agreed=True)), cluster
+@takes(forms.list_of(forms.node(7), length=7, distinct=True))
+def _judge_order(answer: list[int]) -> Judgement:
+    cluster = _run_election(PROTOCOLS["chang_roberts"](nodes=7, order=answer))
+    sent = cluster.metrics["messages"]["by_kind"]["Election"]["sent"]
+    if sent == _MESSAGES_WANTED:
+        return right(f"in this order, the numbers make {sent} hops in total.")
+    return wrong(f"this order takes {sent} messages.", cluster, messages=["Election"])
 
 
 @exercise("""
-    1.2: a list of actions such as [el.actions.crash(1)]
+    1.3: a list such as [el.actions.at(100, el.actions.pause(1, resume_after_ms=50))]
 
-    Five nodes run Raft, and node 1 is the leader. Crash as few nodes as possible so that the
-    cluster never has a leader again.
+    A cluster has three nodes, and node 3 is the leader. Make two nodes act as leader at once
+    without crashing a node, cutting a link or partitioning the network. Schedule each action within
+    the first second, using `el.actions.at(time, action)`.
 
-    - a candidate needs votes from more than half of all five nodes, including crashed ones.
-    - crash the leader, and leave fewer than three nodes alive.
+    - the others assume that a silent leader has crashed. What else could make it silent?
+    - pause the leader, or delay its messages, for longer than the leader timeout of 200 ms.
+    - pause node 3 for half a second.
 """)
-@takes(forms.list_of(forms.action("crash"), distinct=True))
-def _judge_crashes(answer: list[Action]) -> Judgement:
-    if any("restart_after_ms" in crash for crash in answer):
-        raise ValueError("a node may not restart in this exercise")
-    recovers, cluster = _run_after_crashes(answer, seed=1)
-    if recovers:
-        return wrong(f"the remaining nodes follow node {cluster.leader}.", cluster)
-    for fewer in itertools.combinations(answer, len(answer) - 1):
-        recovers, cluster = _run_after_crashes(fewer, seed=1)
-        if not recovers and cluster.leader is None:
-            return wrong(f"{len(fewer)} of your crashes are already enough.", cluster, end_ms=1000)
-    cluster = _run_after_crashes(answer, seed=1)[1]
-    if cluster.leader is not None:
-        return wrong(f"node {cluster.leader} still acts as leader.", cluster, end_ms=1000)
-    left = 5 - len(answer)
-    return right(f"after {len(answer)} crashes, the remaining {left} nodes are not a majority.")
+@takes(forms.list_of(forms.action("at")))
+def _judge_schedule(answer: list[Action]) -> Judgement:
+    cluster = Cluster(PROTOCOLS["bully"](nodes=3), seed=1, initial_leader=3, actions=answer)
+    for action in answer:
+        if action["at_ms"] > 1000:
+            raise ValueError(f"{action['at_ms']:g} ms is not within the first second")
+    cluster.run(until=5000)
+    for kind in cluster.fault_report["actions"]:
+        if kind in ("crash", "cut", "partition"):
+            raise ValueError(f"you may not use a {kind} in this exercise")
+    split_ms = cluster.metrics["split_brain_ms"]
+    if split_ms > 0:
+        return right(f"two nodes act as leader for a total of {split_ms:.1f} ms.")
+    return wrong("the cluster ran for 5 s and never had two leaders at once.", cluster)
 
 
 @exercise("""
-    1.3: a function, such as lambda nodes: ...
+    1.4: the name of your function, on_election
 
-    Write a function that takes a list of nodes and returns `True` if two of them act as leader, and
-    `False` otherwise. Each node has a number, `.node`, and a role, `.role`.
+    Write Bully's answer to an ELECTION message. Your function receives the `node` that got the
+    message and the number of the `sender`. It can read `node.number` and `node.electing`, and it
+    can call `node.send_ok(sender)`, `node.start_election()` and `node.become_leader()`. The highest
+    live node must become the only leader, and a node may hold only one election at a time.
 
-    - a leader has the role "leader", and a crashed node has the role "down".
-    - count the nodes with node.role == "leader", and check whether there is more than one.
+    - the sender becomes the leader unless it hears from a higher node. When may it not hear?
+    - a node that replies OK takes over the search for a leader, so it needs an election of its own.
+    - always send OK. Then start an election, unless node.electing is true.
 """)
-@takes(forms.function("nodes", forms.truth))
-def _judge_predicate(answer: Callable[[Any], bool]) -> Judgement:
-    split, whole = _split_bully(), Cluster(PROTOCOLS["bully"](nodes=5), seed=1, initial_leader=5)
-    whole.run(until=100)
-    dead = whole.fork()
-    dead.crash(5)
-    dead.run_for(50)
-    shown = [("a leader on each side of a split", split), ("one leader", whole)]
-    shown += [("a cluster whose only leader has just crashed", dead)]
-    for after_ms in range(5, 30, 5):
-        cluster = split.fork()
-        cluster.heal()
-        cluster.run_for(after_ms)
-        shown.append((f"a cluster {after_ms} ms after a partition heals", cluster))
-    for what, cluster in shown:
-        said = answer(list(cluster.nodes.values()))
-        if said is not (len(cluster.acting_leaders) > 1):
-            return wrong(f"your function returns {said} for {what}.", cluster)
-    return right(f"your function gave the correct result for all {len(shown)} clusters.")
+@takes(forms.function("node, sender", forms.anything))
+def _judge_answer(answer: Callable[..., Any]) -> Judgement:
+    return bully_answer.judge(answer)

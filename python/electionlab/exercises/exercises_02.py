@@ -1,127 +1,66 @@
-"""Exercises for notebook 2: Bully."""
+"""Exercises for notebook 2: Raft, step by step."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
-from electionlab.actions import Action
-from electionlab.classroom.questions import run_election
-from electionlab.cluster.cluster import Cluster
-from electionlab.exercises import Judgement, exercise, forms, right, takes, too, wrong
-from electionlab.exercises.rules import bully_answer
-from electionlab.model.network import Network
-from electionlab.protocols.catalog import PROTOCOLS
-
-_DELAY_MS = 60
-_MESSAGES = ("Election", "Ok", "Coordinator")
+from electionlab.exercises import Judgement, exercise, forms, right, takes, wrong
+from electionlab.exercises.elections import VOTES, judge_winners, only_candidate, with_logs
+from electionlab.exercises.rules import raft_vote
 
 
 @exercise("""
-    2.1: a whole number
+    2.1: a list of nodes, such as [1, 3]
 
-    A cluster has eight nodes. Node 8, the leader, has crashed, and node 3 notices first. How many
-    messages are sent in total before everyone follows the new leader?
+    Nodes 1 to 5 have logs with the terms `[1, 1, 1, 1]`, `[1, 2]`, `[1]`, `[1, 2, 2]` and `[1, 1]`.
+    All of them are running. Which nodes can win the next election?
 
-    - there are m = 5 nodes above node 3, including the crashed one.
-    - add up m(m+1)/2 ELECTION messages, m(m-1)/2 OK messages and the COORDINATOR messages.
-    - node 7 sends COORDINATOR to each of the six nodes below it.
+    - sort the logs by their last term, and then by their length.
+    - a candidate needs two other nodes whose logs are not newer than its own.
 """)
-@takes(forms.whole())
-def _judge_messages(answer: int) -> Judgement:
-    election = run_election(PROTOCOLS["bully"](nodes=8), noticed_by=3)
-    if answer != election.total_messages:
-        why = f"{too(answer, election.total_messages)} Count the messages in this run."
-        return wrong(why, election.cluster, messages=_MESSAGES)
-    said = ", ".join(f"{count} {kind}" for kind, count in election.messages.items())
-    return right(f"the nodes send {answer} messages ({said}).")
-
-
-def _failover(answer_timeout_ms: int) -> Cluster:
-    """Returns a run with two leaders at once if there is one, and otherwise a run without."""
-    bully = PROTOCOLS["bully"](
-        nodes=4,
-        answer_timeout_ms=answer_timeout_ms,
-        coordinator_timeout_ms=answer_timeout_ms + 1000,
-        leader_timeout_ms=100_000,
-    )
-    for detector in (3, 1, 2):
-        cluster = Cluster(
-            bully,
-            network=Network(one_way_delay_ms=_DELAY_MS),
-            seed=1,
-            initial_leader=4,
-            one_leader_at_a_time=True,
-        )
-        cluster.run(until=1)
-        cluster.crash(4)
-        cluster.fire(detector, "leader")
-        cluster.run_for(answer_timeout_ms + 4 * _DELAY_MS)
-        if cluster.violations:
-            break
-    return cluster
+@takes(forms.nodes(5))
+def _judge_winners(answer: list[int]) -> Judgement:
+    why = "a winner's log need not be the newest, as long as a majority has no newer one."
+    return judge_winners(answer, with_logs([[1, 1, 1, 1], [1, 2], [1], [1, 2, 2], [1, 1]]), why)
 
 
 @exercise("""
-    2.2: a number of milliseconds
+    2.2: three lists of terms, such as [[1, 1], [1], [1]]
 
-    Every message on your network takes exactly 60 ms. With the default answer timeout of 50 ms, a
-    node declares itself leader before an OK can arrive. What is the smallest whole
-    `answer_timeout_ms` that avoids two leaders after the leader crashes?
+    Give three nodes logs such that node 1 has more entries than either of the others, but cannot
+    win an election.
 
-    - how long after sending ELECTION can a node receive an OK?
-    - the round trip takes two message delays, and the OK must arrive strictly before the timeout.
+    - the length only matters if the last terms are equal.
+    - both other logs must end in a higher term than the log of node 1.
 """)
-@takes(forms.whole(2, 10_000))
-def _judge_timeout(answer: int) -> Judgement:
-    cluster, shorter = _failover(answer), _failover(answer - 1)
-    if cluster.violations:
-        why = f"with {answer} ms, a crash still produces two leaders at once."
-        return wrong(why, cluster, messages=_MESSAGES)
-    if not shorter.violations:
-        return wrong(f"that is safe, but so is {answer - 1} ms.", shorter, messages=_MESSAGES)
-    return right(f"the OK arrives in time with {answer} ms, but not with {answer - 1} ms.")
+@takes(forms.list_of(forms.list_of(forms.whole(1, 1000)), length=3))
+def _judge_longest(answer: list[list[int]]) -> Judgement:
+    if len(answer[0]) <= max(len(answer[1]), len(answer[2])):
+        raise ValueError("the first log must be longer than both others")
+    try:
+        cluster = only_candidate(1, with_logs(answer))
+    except ValueError as impossible:
+        # The engine's way around its refusal is not open to the student.
+        raise ValueError(str(impossible).partition("; pass allow_impossible")[0]) from None
+    if cluster.leader == 1:
+        return wrong("node 1 gets a second vote and wins.", cluster, messages=VOTES)
+    return right("both other nodes refuse, because their logs end in a higher term.")
 
 
 @exercise("""
-    2.3: a list such as [el.actions.at(100, el.actions.pause(1, resume_after_ms=50))]
+    2.3: the name of your function, on_vote_request
 
-    A cluster has three nodes, and node 3 is the leader. Make two nodes act as leader at once
-    without crashing a node, cutting a link or partitioning the network. Schedule each action within
-    the first second, using `el.actions.at(time, action)`.
+    Write Raft's vote handler. Your function receives a `node`, and the `candidate` that asks for
+    its vote in a `term`. It can read and change `node.term` and `node.voted_for`, which is `None`
+    if the node has not voted in its term. It returns `True` to grant the vote and `False` to refuse
+    it. No term may have two leaders. A node must move to the newest term that it sees, vote only in
+    that term, and never refuse without a reason. All logs are equal, and no node crashes.
 
-    - the others assume that a silent leader has crashed. What else could make it silent?
-    - pause the leader, or delay its messages, for longer than the leader timeout of 200 ms.
-    - pause node 3 for half a second.
+    - the request's term can be older than node.term, equal to it, or newer. Handle each case.
+    - in a newer term, the node first adopts that term and forgets its old vote.
+    - then it grants the vote if the terms are equal and it has not voted for another node, and it
+      stores the vote in node.voted_for.
 """)
-@takes(forms.list_of(forms.action("at")))
-def _judge_schedule(answer: list[Action]) -> Judgement:
-    cluster = Cluster(PROTOCOLS["bully"](nodes=3), seed=1, initial_leader=3, actions=answer)
-    for action in answer:
-        if action["at_ms"] > 1000:
-            raise ValueError(f"{action['at_ms']:g} ms is not within the first second")
-    cluster.run(until=5000)
-    for kind in cluster.fault_report["actions"]:
-        if kind in ("crash", "cut", "partition"):
-            raise ValueError(f"you may not use a {kind} in this exercise")
-    split_ms = cluster.metrics["split_brain_ms"]
-    if split_ms > 0:
-        return right(f"two nodes act as leader for a total of {split_ms:.1f} ms.")
-    return wrong("the cluster ran for 5 s and never had two leaders at once.", cluster)
-
-
-@exercise("""
-    2.4: the name of your function, on_election
-
-    Write Bully's answer to an ELECTION message. Your function receives the `node` that got the
-    message and the number of the `sender`. It can read `node.number` and `node.electing`, and it
-    can call `node.send_ok(sender)`, `node.start_election()` and `node.become_leader()`. The highest
-    live node must become the only leader, and a node may hold only one election at a time.
-
-    - the sender becomes the leader unless it hears from a higher node. When may it not hear?
-    - a node that replies OK takes over the search for a leader, so it needs an election of its own.
-    - always send OK. Then start an election, unless node.electing is true.
-""")
-@takes(forms.function("node, sender", forms.anything))
-def _judge_answer(answer: Callable[..., Any]) -> Judgement:
-    return bully_answer.judge(answer)
+@takes(forms.function("node, candidate, term", forms.truth))
+def _judge_handler(answer: Callable[..., bool]) -> Judgement:
+    return raft_vote.judge(answer)

@@ -1,110 +1,127 @@
-"""Exercises for notebook 4: Raft's election, step by step."""
+"""Exercises for notebook 4: quorums and split brain."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import itertools
+from collections.abc import Callable, Iterable
 
-from electionlab.actions import Action
+from electionlab.actions import Action, crash, partition
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises import Judgement, exercise, forms, right, takes, wrong
-from electionlab.exercises.elections import VOTES, judge_winners, with_logs
-from electionlab.exercises.rules import raft_vote
-from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.model.quorums import Quorum
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
-_LOGS = [[3] * 4, [3] * 5, [2] * 9, [3] * 5, [1] * 12]
-
-
-@exercise("""
-    4.1: a list of nodes, such as [1, 3]
-
-    Nodes 1 to 5 have the logs `[(3, 4), (3, 5), (2, 9), (3, 5), (1, 12)]`, each given as (last
-    term, last index). All nodes are up, and no messages are lost. Which nodes could win an election
-    as the only candidate?
-
-    - the log with the higher last term is newer. The length only breaks a tie.
-    - a candidate needs two other nodes whose logs are no newer than its own.
-    - three nodes can win. Node 3 has a long log, but it ends in term 2.
-""")
-@takes(forms.nodes(5))
-def _judge_logs(answer: list[int]) -> Judgement:
-    why = f"only nodes {sorted(answer)} have logs new enough to get three votes."
-    return judge_winners(answer, with_logs(_LOGS, "raft"), why)
+_SHOW_UNTIL_MS = 1500
 
 
-@exercise("""
-    4.2: a list such as [el.actions.at(10, el.actions.fire(1, "election"))]
-
-    A cluster of three nodes has just started (seed 1). Make node 3 the leader of term 2 within 300
-    ms. The only action you may use is `el.actions.at(time, el.actions.fire(node, "election"))`.
-
-    - a node increases its term by one each time it runs for election.
-    - some node has to run in term 1 before node 3 can run in term 2.
-    - let node 1 run first, and give it 50 ms to win term 1.
-""")
-@takes(forms.list_of(forms.action("at")))
-def _judge_schedule(answer: list[Action]) -> Judgement:
-    cluster = Cluster(PROTOCOLS["raft"](nodes=3), seed=1, actions=answer)
-    for action in answer:
-        if action["do"]["action"] != "fire":
-            raise ValueError(f"you may not use {action['do']['action']} in this exercise")
-    cluster.run(until=300)
-    leader = cluster.leader
-    if leader is None:
-        return wrong("there is no leader after 300 ms.", cluster, messages=VOTES)
-    term = cluster.node(leader).epoch
-    if (leader, term) == (3, 2):
-        return right("node 3 wins term 2, and any leader of term 1 steps down on seeing that term.")
-    why = f"after 300 ms, node {leader} is the leader of term {term}."
-    return wrong(why, cluster, messages=VOTES)
-
-
-def _with_live_nodes(nodes: int, live: int) -> Cluster:
-    cluster = Cluster(PROTOCOLS["raft"](nodes=nodes), seed=1)
+def _leaders_after(protocol: Protocol, *actions: Action) -> tuple[set[int], Cluster]:
+    """Starts a cluster with these actions. Returns who leads within five seconds, and the run."""
+    cluster = Cluster(protocol, seed=1)
     cluster.run(until=1)
-    for node in range(live + 1, nodes + 1):
-        cluster.crash(node)
-    cluster.run_until_leader(1000)
-    cluster.run_for(20)
+    for action in actions:
+        cluster.act(action)
+    seen: set[int] = set()
+    for end_ms in range(250, 5001, 250):
+        cluster.run(until=end_ms)
+        seen |= {int(node.node) for node in cluster.nodes.values() if node.role == "leader"}
+    return seen, cluster
+
+
+def _reject_with_run(why: str, cluster: Cluster) -> Judgement:
+    return wrong(why, cluster, end_ms=_SHOW_UNTIL_MS)
+
+
+@exercise("""
+    4.1: a list of groups, such as [[1], [2, 3, 4, 5]]
+
+    Split five Raft nodes into as few groups as possible so that no group can elect a leader.
+
+    - any group of three or more nodes is a majority.
+    - two groups are not enough, so try three.
+""")
+@takes(forms.action("partition"))
+def _judge_partition(answer: Action) -> Judgement:
+    groups = forms.list_of(forms.nodes(5))(answer["groups"])
+    if sorted(itertools.chain(*groups)) != [1, 2, 3, 4, 5]:
+        raise ValueError("each of the nodes 1 to 5 must be in exactly one group")
+    raft = PROTOCOLS["raft"](nodes=5)
+    leaders, cluster = _leaders_after(raft, partition(*groups))
+    if leaders:
+        return _reject_with_run(f"node {min(leaders)} can still win an election.", cluster)
+    for one, other in itertools.combinations(groups, 2):
+        fewer = [g for g in groups if g not in (one, other)] + [one + other]
+        leaders, cluster = _leaders_after(raft, partition(*fewer))
+        if not leaders:
+            why = f"you can use fewer groups, for example by merging {one} and {other}."
+            return _reject_with_run(why, cluster)
+    return right(f"none of your {len(groups)} groups has a majority of the five nodes.")
+
+
+def _judge_crashes(raft: Protocol, nodes: Iterable[int], why: str) -> Judgement:
+    for node in nodes:
+        leaders, cluster = _leaders_after(raft, crash(node))
+        if not leaders:
+            return _reject_with_run(
+                f"if node {node} crashes, the others cannot elect a leader.", cluster
+            )
+    return right(why)
+
+
+@exercise("""
+    4.2: a list of lists of nodes, such as [[1, 2], [2, 3]]
+
+    List the quorums for a cluster of four nodes so that nodes 1 and 2 can elect a leader on their
+    own. The cluster must also survive the crash of any one node.
+
+    - one quorum is [1, 2], and any two of your quorums must share a node.
+    - you need a quorum without node 1 and a quorum without node 2.
+    - take [1, 2], [1, 3] and [1, 4], and add a quorum without node 1.
+""")
+@takes(forms.list_of(forms.nodes(4)))
+def _judge_sets(answer: list[list[int]]) -> Judgement:
+    raft = PROTOCOLS["raft"](nodes=4, quorum=Quorum.sets(answer, unsafe=True))
+    for one, other in itertools.combinations(answer, 2):
+        if not set(one) & set(other):
+            rest = [node for node in range(1, 5) if node not in one]
+            cluster = _leaders_after(raft, partition(one, rest))[1]
+            return _reject_with_run(
+                f"{one} and {other} share no node, so each elects a leader.", cluster
+            )
+    leaders, cluster = _leaders_after(raft, partition([1, 2], [3], [4]))
+    if not leaders & {1, 2}:
+        return _reject_with_run("nodes 1 and 2 cannot elect a leader on their own.", cluster)
+    why = "any two of your quorums share a node, and the cluster survives any one crash."
+    return _judge_crashes(raft, range(1, 5), why)
+
+
+def _leader_heard_by(nodes: int, hearing: int) -> Cluster:
+    cluster = Cluster(PROTOCOLS["raft"](nodes=nodes, pre_vote=True), seed=1, initial_leader=1)
+    cluster.run(until=10)
+    if hearing < nodes:
+        cluster.cut(1, range(hearing + 1, nodes + 1), both_ways=True)
+    cluster.run(until=2000)
     return cluster
 
 
 @exercise("""
-    4.3: a function, such as lambda n: ...
+    4.3: a function, such as lambda n, k: ...
 
-    Write a function that takes the number of nodes and returns the number of votes that a candidate
-    needs to win.
+    A cluster of n nodes uses PreVote. Only k nodes, including the leader itself, can still hear the
+    leader. All links between followers work. Write a function of n and k that returns `True` if the
+    leader can be replaced, and `False` otherwise.
 
-    - a candidate needs votes from more than half of all nodes, and its own vote counts.
-    - exactly half is not enough, so four nodes need three votes.
+    - a node that hears the leader says no, so all the votes must come from the other nodes.
+    - n - k nodes say yes. Is that more than half of n?
 """)
-@takes(forms.function("n", forms.whole(-(10**9))))
-def _judge_votes(answer: Callable[[int], int]) -> Judgement:
-    # Begin with the sizes that make the most telling runs.
-    for nodes in (3, 4, 5, 6, 7, 8, 2, 1):
-        said = answer(nodes)
-        needed = next(k for k in range(1, nodes + 1) if _with_live_nodes(nodes, k).leader)
-        if said != needed:
-            live = max(said, 0) if said < needed else min(said - 1, nodes)
-            outcome = "there is never a leader" if said < needed else "a candidate already wins"
-            why = f"your function returns {said} for n = {nodes}, but with {live} alive, {outcome}."
-            return wrong(why, _with_live_nodes(nodes, live), messages=VOTES)
-    return right("clusters of one to eight nodes need exactly that many live nodes to elect.")
-
-
-@exercise("""
-    4.4: the name of your function, on_vote_request
-
-    Write Raft's vote handler. Your function receives a `node`, and the `candidate` that asks for
-    its vote in a `term`. It can read and change `node.term` and `node.voted_for`, which is `None`
-    if the node has not voted in its term. It returns `True` to grant the vote and `False` to refuse
-    it. No term may have two leaders. A node must move to the newest term that it sees, vote only in
-    that term, and never refuse without a reason. All logs are equal, and no node crashes.
-
-    - the request's term can be older than node.term, equal to it, or newer. Handle each case.
-    - in a newer term, the node first adopts that term and forgets its old vote.
-    - then it grants the vote if the terms are equal and it has not voted for another node, and it
-      stores the vote in node.voted_for.
-""")
-@takes(forms.function("node, candidate, term", forms.truth))
-def _judge_handler(answer: Callable[..., bool]) -> Judgement:
-    return raft_vote.judge(answer)
+@takes(forms.function("n, k", forms.truth))
+def _judge_function(answer: Callable[[int, int], bool]) -> Judgement:
+    cases = [(n, k) for n in (3, 4, 5, 6, 7, 2) for k in range(1, n + 1)]
+    for nodes, hearing in cases:
+        said, cluster = answer(nodes, hearing), _leader_heard_by(nodes, hearing)
+        if said is not (cluster.metrics["leaderships"] > 1):
+            why = (
+                f"your function returns {said} for n = {nodes} and k = {hearing}, but "
+                f"{'no other' if said else 'another'} node becomes leader."
+            )
+            return wrong(why, cluster)
+    return right(f"in all {len(cases)} clusters, the cut-off nodes needed a majority of their own.")

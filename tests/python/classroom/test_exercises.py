@@ -101,8 +101,8 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for answer in MALFORMED:
-        # The function of 2.4 acts through its node, so it may return anything.
-        if name == "2.4" and getattr(answer, "__name__", "") == "<lambda>":
+        # The function of 1.4 acts through its node, so it may return anything.
+        if name == "1.4" and getattr(answer, "__name__", "") == "<lambda>":
             continue
         exercises.check(name, answer)
         (line,) = capsys.readouterr().out.splitlines()
@@ -115,13 +115,11 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
 @pytest.mark.parametrize(
     ("name", "good", "bad"),
     [
-        ("5.3", [0.14, 0.143, 0.142, Fraction(1, 7), np.float32(1 / 7)], [1 / 6, 1 / 8, 0.15]),
         ("10.1", [9500, 9510, 9514, 9514.6, 9515], [9000, 9520, 9600]),
         ("13.2", [0.16, 0.161, Decimal("0.1611")], [0.15, 0.17, 3.84 / 20]),
-        ("21.1", [220, 222, 222.2], [210, 230, 9.3]),
-        ("2.1", [31, 31.0, np.int64(31)], [30, 32]),
-        ("4.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
-        ("4.3", [lambda n: np.floor(n / 2) + 1], [lambda n: n, lambda n: 0, lambda n: n + 1]),
+        ("3.2", [["40-80", (80, 160), [200, 350]]], [(40, 80), "200-350"]),
+        ("1.1", [31, 31.0, Fraction(31), np.float32(31), np.int64(31)], [30, 32]),
+        ("2.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
         ("15.1", [["A", "D", "F"]], [["a", "d"]]),
     ],
 )
@@ -137,31 +135,21 @@ def test_roundings_and_other_spellings_pass_but_near_misses_do_not(
 
 
 def test_one_digit_is_too_few_but_costs_no_hint() -> None:
-    assert exercises.judge("21.1", 200).malformed
+    assert exercises.judge("13.2", 0.2).malformed
 
 
 #: A wrong answer to each exercise that a single run can refute.
 REFUTED = {
-    "1.1": [4, 5],
-    "1.2": [el.actions.crash(n) for n in (2, 3, 4, 1)],
-    "1.3": lambda _: False,
-    "2.1": 25,
-    "2.2": 200,
-    "2.3": [],
-    "2.4": lambda *_: None,
-    "3.1": range(1, 8),
-    "3.3": 10,
-    "4.1": [5],
-    "4.2": [],
-    "4.3": lambda n: n,
-    "4.4": lambda *_: True,
-    "5.2": el.Raft(5),
-    "6.1": el.actions.partition([1], [2, 3, 4, 5]),
-    "6.2": el.Quorum.majority(),
-    "6.3": [[1, 2], [3, 4]],
-    "7.1": [],
-    "7.2": el.Raft(5),
-    "7.3": lambda *_: True,
+    "1.1": 25,
+    "1.3": [],
+    "1.4": lambda *_: None,
+    "1.2": range(1, 8),
+    "2.1": [5],
+    "2.3": lambda *_: True,
+    "3.1": el.Raft(5),
+    "4.1": el.actions.partition([1], [2, 3, 4, 5]),
+    "4.2": [[1, 2], [3, 4]],
+    "4.3": lambda *_: True,
     "8.1": 0,
     "8.2": el.Paxos(5),
     "8.3": 40,
@@ -178,12 +166,11 @@ REFUTED = {
     "15.1": ["e"],
     "15.2": [],
     "15.3": lambda *_: True,
-    "16.1": [3],
-    "16.2": [[1, 1], [1], [1]],
-    "21.2": el.Raft(5, election_timeout_ms=(200, 350)),
+    "2.2": [[1, 1], [1], [1]],
+    "3.2": (200, 350),
 }
 #: These ask for a statistic, a formula or the absence of a run. Their feedback has the numbers.
-MEASURED = {"3.2", "5.1", "5.3", "12.2", "13.2", "21.1"}
+MEASURED = {"12.2", "13.2"}
 
 
 @pytest.mark.slow
@@ -201,17 +188,15 @@ def test_a_wrong_answer_shows_the_run_that_refutes_it(
 def test_the_run_is_the_one_that_the_verdict_speaks_of() -> None:
     with pytest.raises(ValueError, match="no run yet"):
         exercises.last_run()
-    exercises.check("4.1", [2, 4])
+    exercises.check("2.1", [2, 4])
     assert exercises.last_run().leader == 1
-    assert exercises.judge("4.1", [1, 2, 3, 4]).run.node(3).role == "candidate"
-    assert exercises.judge("2.2", 120).run.violations
-    assert exercises.judge("2.2", 200).run.protocol.options["answer_timeout_ms"] == 199
-    assert len(exercises.judge("6.3", [[1, 2], [3, 4]]).run.acting_leaders) == 2
-    assert exercises.judge("4.1", [1, 2, 4]).run is None
+    assert exercises.judge("2.1", [1, 2, 3, 4]).run.node(3).role == "candidate"
+    assert len(exercises.judge("4.2", [[1, 2], [3, 4]]).run.acting_leaders) == 2
+    assert exercises.judge("2.1", [1, 2, 4]).run is None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["5.2", "13.3"])
+@pytest.mark.parametrize("name", ["3.1", "13.3"])
 def test_a_recovery_that_never_ends_is_not_given_a_time(name: str) -> None:
     judgement = exercises.judge(name, el.Raft(5, election_timeout_ms=(150, 150)))
     assert "more than" in judgement.why
@@ -250,12 +235,12 @@ def test_a_flat_list_is_not_taken_for_groups() -> None:
 def test_a_forbidden_fault_cannot_be_hidden_in_another_action() -> None:
     at = el.actions.at
     for fault in (el.actions.isolate(3), at(200, el.actions.partition([1, 2], [3]))):
-        assert exercises.judge("2.3", [at(100, fault)]).malformed
+        assert exercises.judge("1.3", [at(100, fault)]).malformed
 
 
 @pytest.mark.parametrize("logs", [[[1, 1, 1], [2], [1, 2]], [[2, 1, 1], [3], [3]]])
 def test_logs_that_cannot_occur_are_no_answer(logs: list[list[int]]) -> None:
-    judgement = exercises.judge("16.2", logs)
+    judgement = exercises.judge("2.2", logs)
     assert not judgement.right
     assert "allow_impossible" not in judgement.why
 
@@ -272,7 +257,7 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
 @pytest.mark.slow
 def test_a_notebook_gets_a_picture_or_the_debugger(notebook: list[Any]) -> None:
-    for name in ("4.1", "6.2", "4.4"):
+    for name in ("2.1", "4.2", "2.3"):
         exercises.check(name, REFUTED[name])
     *pictures, debugger = notebook
     assert [picture["text/html"][:4] for picture in pictures] == ["<img"] * 2
@@ -284,7 +269,7 @@ def test_a_notebook_without_matplotlib_gets_the_run_as_text(
     notebook: list[Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    exercises.check("4.1", [5])
+    exercises.check("2.1", [5])
     assert "VoteRequest" in capsys.readouterr().out
     assert not notebook
 
@@ -314,7 +299,7 @@ def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) 
 def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "scipy", None)
     with pytest.raises(ModuleNotFoundError, match="this needs scipy"):
-        el.exercises.check("5.1", 304)
+        el.exercises.check("4.3", lambda *_: require("scipy"))
 
 
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
@@ -328,7 +313,7 @@ def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
 
 
 def test_an_exception_in_an_answer_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    exercises.check("1.3", lambda nodes: nodes[0].colour == "red")
+    exercises.check("2.3", lambda node, *_: node.colour == "red")
     said = capsys.readouterr().out
     assert "AttributeError" in said
     assert "colour" in said
