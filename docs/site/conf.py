@@ -110,21 +110,11 @@ def run_of(name: str) -> el.Cluster:
     return cluster
 
 
-#: The clusters that notebooks open in the debugger, as their cells spell them.
-NOTEBOOK_RUNS = {
-    "log": "el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)",
-}
-
-
 def add_runs(app: Any) -> None:
     """Writes one page with the runs of all protocols, so that they share one engine."""
     folder = Path(app.outdir) / "runs"
     folder.mkdir(parents=True, exist_ok=True)
     runs = {name: run_of(name).trace for name in el.protocols.PROTOCOLS}
-    for name, code in NOTEBOOK_RUNS.items():
-        cluster = eval(code, {"el": el})
-        cluster.run(until=100)
-        runs[name] = cluster.trace
     write_runs(folder / "protocols.html", "A live election", runs)
     el.classroom.stories.write_stories(folder / "stories.html")
     el.classroom.write_playground(folder / "playground.html")
@@ -207,8 +197,6 @@ def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
     """Replaces the output of a notebook's debugger or playground with a live page."""
     runs = Path(app.outdir) / "runs"
     addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "protocols.html#run=raft"}
-    for name, code in NOTEBOOK_RUNS.items():
-        addresses[f"{code}.debug()"] = f"protocols.html#run={name}"
     for number, name in enumerate(el.classroom.stories.STORIES, 1):
         addresses[f"el.classroom.stories.{name}().debug()"] = f"stories.html#{number}"
     for cell in list(tree.findall(nodes.container)):

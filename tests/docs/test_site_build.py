@@ -10,6 +10,7 @@ from electionlab.classroom import course
 from electionlab.classroom.stories import STORIES
 from tests.docs.site_build import DRAWN, build
 from tests.docs.site_build import site as site
+from tests.support import ROOT
 
 
 def test_dead_links_missing_images_and_unlisted_pages_fail_the_build(tmp_path: Path) -> None:
@@ -25,7 +26,7 @@ def test_dead_links_missing_images_and_unlisted_pages_fail_the_build(tmp_path: P
 
 def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
     pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
-    assert 'src="../runs/stories.html#1"' in pages["01_bully_and_rings"]
+    assert 'src="../runs/stories.html#3"' in pages["02_raft_step_by_step"]
     assert 'src="../runs/03_timeouts_and_split_votes.html"' in pages["03_timeouts_and_split_votes"]
     assert [name for name, text in pages.items() if "this cell to see it live" in text] == []
 
@@ -43,6 +44,14 @@ def test_each_thumbnail_links_to_its_story(site: Path) -> None:
     page = (site / "docs/teaching/stories.html").read_text(encoding="utf-8")
     links = re.findall(r'stories\.html#(\d)"><img [^>]*/([a-z_]+)\d*\.png', page)
     assert links == [(str(number), name) for number, name in enumerate(STORIES, 1)]
+
+
+def test_the_teachers_table_counts_the_exercises_of_every_notebook() -> None:
+    page = (ROOT / "docs/teaching/index.md").read_text(encoding="utf-8")
+    assert dict(re.findall(r"(\w+\.ipynb)\) \| (\d+) ", page)) == {
+        path.name: str(path.read_text(encoding="utf-8").count("el.exercises.check("))
+        for path in course.notebooks()
+    }
 
 
 def test_each_notebook_can_be_downloaded_and_its_exercises_lead_there(site: Path) -> None:
