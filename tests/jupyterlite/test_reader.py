@@ -56,8 +56,8 @@ def test_a_click_crashes_the_leader_and_another_node_takes_over(tour: Page) -> N
 
 def test_an_exercise_refuses_a_wrong_answer_and_accepts_the_right_one(tour: Page) -> None:
     check = "import electionlab as el\nel.exercises.check('1.1', {})".format
-    assert printed(run_cell(tour, DEBUGGER, check([4, 5]))).startswith("1.1: not yet")
-    assert printed(run_cell(tour, DEBUGGER, check([2, 5]))).startswith("1.1: right")
+    assert printed(run_cell(tour, DEBUGGER, check(25))).startswith("1.1: not yet")
+    assert printed(run_cell(tour, DEBUGGER, check(31))).startswith("1.1: right")
 
 
 def test_links_in_a_notebook_open_the_docs_and_other_notebooks(site: str, browser: Any) -> None:
@@ -69,8 +69,8 @@ def test_links_in_a_notebook_open_the_docs_and_other_notebooks(site: str, browse
         page.click(".jp-Notebook a[href*='scripting.md']")
         expect(page.locator(".jp-MarkdownViewer h1")).to_contain_text("Drive an election")
         page.click(f".lm-TabBar-tab:has-text('{TOUR}')")
-        page.click(".jp-Notebook a[href*='01_why_elect']")
-        expect(page.locator(".jp-Notebook h1", has_text="Why elect a leader")).to_be_visible()
+        page.click(".jp-Notebook a[href*='01_bully_and_rings']")
+        expect(page.locator(".jp-Notebook h1", has_text="Bully")).to_be_visible()
 
 
 def test_a_request_of_the_kernel_to_another_host_is_noticed(site: str, browser: Any) -> None:
