@@ -1,96 +1,70 @@
-"""Exercises for notebook 9: ZooKeeper's recipe, herds, and Zab."""
+"""Exercises for notebook 9: the trade-off table."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises import Judgement, exercise, forms, right, takes, too, wrong
+from electionlab.exercises.elections import VOTES, five_node_raft, in_ms, median_failover
 from electionlab.model.network import Network
-from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
-_HISTORIES = ((3, 3, 1), (2, 2, 7), (3, 3, 4), (3, 3, 4), (1, 1, 20))
-_MEMBERS = 7
+_LIMIT_MS = 2000
+_MAX_DOWNTIME_MS, _MAX_MESSAGES_PER_S, _QUIET_PERIOD_S = 250.0, 60.0, 20
+_HEARTBEATS = ("Heartbeat", "HeartbeatReply")
 
 
 @exercise("""
     9.1: a whole number
 
-    A group has twelve members, and all of them watch the leader's znode. The leader crashes. How
-    many requests to list the znodes or to set a watch does the service receive?
+    The leader of a nine-node Raft cluster crashes. One node runs for election and wins. How many
+    messages are sent, from its vote requests up to and including the replies to its first
+    heartbeats? Messages to the crashed node count too.
 
-    - which members are notified, and what does each of them do first?
-    - every surviving member lists the znodes. Which of them then set a watch?
-    - all survivors list the znodes, and all but the new leader set a new watch.
+    - how many nodes does the candidate ask, and how many of them can reply?
+    - there are eight requests and seven replies, and the same again for the heartbeats.
 """)
 @takes(forms.whole())
-def _judge_requests(answer: int) -> Judgement:
-    recipe = PROTOCOLS["zk_recipe"](nodes=12, watch="leader", poll_interval_ms=0)
-    cluster = Cluster(recipe, network=Network(one_way_delay_ms=10), seed=1, initial_leader=1)
-    cluster.run(until=100)
+def _judge_messages(answer: int) -> Judgement:
+    network = Network(one_way_delay_ms=10)
+    cluster = Cluster(PROTOCOLS["raft"](nodes=9), network=network, seed=1, initial_leader=1)
+    cluster.run(until=1)
     cluster.crash(1)
-    elected_ms = cluster.run_until_leader(agreed=True).at_ms
-    cluster.run_for(40)
-    requests = ("GetChildren", "Exists")
-    listed, watched = (cluster.metrics["messages"]["by_kind"][kind]["sent"] for kind in requests)
-    if answer == listed + watched:
-        return right(
-            f"{listed} members list the znodes, and the {watched} that lose set a new watch."
-        )
-    why = f"{too(answer, listed + watched)} Count the requests in this run."
-    return wrong(why, cluster, messages=requests, start_ms=elected_ms - 40)
-
-
-def _after_crashes(dead: Iterable[int]) -> Cluster:
-    cluster = Cluster(PROTOCOLS["zk_recipe"](nodes=_MEMBERS), seed=1, initial_leader=1)
-    cluster.run(until=100)
-    for node in sorted(dead):
-        cluster.crash(node)
-    cluster.run_for(1000)
-    return cluster
+    before = cluster.metrics["messages"]["sent"]
+    cluster.fire(2, "election")
+    # Stop before the second round of heartbeats, which is due 50 ms after the first.
+    cluster.run_for(45)
+    kinds = cluster.metrics["messages"]["by_kind"]
+    parts = [f"{kind['sent']} {name}" for name, kind in kinds.items() if kind["sent"]]
+    sent = cluster.metrics["messages"]["sent"] - before
+    if answer == sent:
+        return right(f"the messages are {', '.join(parts)}.")
+    why = f"{too(answer, sent)} Count the messages in this run."
+    return wrong(why, cluster, messages=VOTES + _HEARTBEATS)
 
 
 @exercise("""
-    9.2: a list of nodes, such as [1, 2]
+    9.2: el.Raft(5, heartbeat_interval_ms=..., election_timeout_ms=(..., ...))
 
-    A group has seven members. Crash as many of them as you can at the same moment, so that there is
-    still a leader one second later. Which members do you crash? Compare this with what Raft could
-    survive.
+    Tune a five-node Raft cluster to meet three goals. Its median downtime over 40 crashes must be
+    at most 250 ms. Without faults, it must send at most 60 messages per second, and it must keep
+    the same leader for 20 s.
 
-    - does the recipe ever need a majority of the members?
-    - the member with the lowest remaining sequence number is the leader, even if it is alone.
+    - each heartbeat interval costs four heartbeats and four replies. How long must the interval be?
+    - make the shortest timeout longer than the heartbeat interval plus two message delays.
 """)
-@takes(forms.nodes(_MEMBERS))
-def _judge_crashes(answer: list[int]) -> Judgement:
-    cluster = _after_crashes(answer)
-    if cluster.leader is None:
-        return wrong("no member is left to become the leader.", cluster)
-    if len(answer) < _MEMBERS - 1:
-        extra = min(set(range(1, _MEMBERS + 1)) - set(answer))
-        cluster = _after_crashes([*answer, extra])
-        return wrong(f"if node {extra} crashes too, node {cluster.leader} still leads.", cluster)
-    most = (_MEMBERS - 1) // 2
-    return right(
-        f"node {cluster.leader} leads alone, because the recipe does not need a majority "
-        f"of the members. Raft would survive at most {most} crashes out of {_MEMBERS}."
-    )
-
-
-@exercise("""
-    9.3: the number of a server, 1 to 5
-
-    Zab servers 1 to 5 start at the same time. Their last transactions, given as (epoch, number),
-    are (3, 1), (2, 7), (3, 4), (3, 4) and (1, 20). Which server becomes the leader?
-
-    - a newer epoch beats any number of transactions in an older one.
-    - if two histories are equal, the server with the higher number wins.
-""")
-@takes(forms.node(len(_HISTORIES)))
-def _judge_history(answer: int) -> Judgement:
-    cluster = Cluster(PROTOCOLS["zab"](nodes=len(_HISTORIES), histories=list(_HISTORIES)), seed=1)
-    cluster.run_until_leader(agreed=True)
-    cluster.run_for(50)
-    if answer == cluster.leader:
-        return right("Zab compares the epoch, then the transaction, and then the server's number.")
-    why = f"another server has a newer history than server {answer}, or wins the tie."
-    return wrong(why, cluster)
+@takes(five_node_raft)
+def _judge_raft(answer: Protocol) -> Judgement:
+    waits_ms = [500 + 37 * seed for seed in range(40)]
+    back, typical, crashed_ms = median_failover(answer, waits_ms, _LIMIT_MS)
+    if back > _MAX_DOWNTIME_MS:
+        why = f"the median downtime is {in_ms(back, _LIMIT_MS)}. Here is a typical run."
+        return wrong(why, typical, start_ms=max(crashed_ms - 50, 0))
+    quiet = Cluster(answer, seed=1, initial_leader=1)
+    quiet.run(until=1000.0 * _QUIET_PERIOD_S)
+    a_second = quiet.metrics["messages"]["sent"] / _QUIET_PERIOD_S
+    if quiet.metrics["leader_changes"]:
+        return wrong("the leader changes even when there are no faults.", quiet)
+    if a_second > _MAX_MESSAGES_PER_S:
+        why = f"the cluster sends {a_second:.0f} messages per second, which is too many."
+        return wrong(why, quiet, messages=_HEARTBEATS, end_ms=500)
+    return right(f"the median downtime is {back:.0f} ms, at {a_second:.0f} messages per second.")
