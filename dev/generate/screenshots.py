@@ -168,7 +168,7 @@ def write_thumbnail(page: Any, selector: str, name: str, size: tuple[int, int]) 
 
 def write_articles(browser: Any) -> None:
     """The thumbnail of each article, which shows the lanes of one of its figures."""
-    shown = {"same_timeout": 150, "votes": 2, "fenced": 320}
+    shown = {"same_timeout": 150, "votes": 2, "fenced": 440}
     view = {"width": 390, "height": 780}
     with (
         tempfile.TemporaryDirectory() as folder,
