@@ -15,6 +15,7 @@ import pytest
 
 import electionlab as el
 from electionlab import exercises
+from electionlab._util.optional import require
 from electionlab.exercises import forms
 from tests.support import ROOT
 
