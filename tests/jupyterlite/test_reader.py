@@ -69,8 +69,8 @@ def test_links_in_a_notebook_open_the_docs_and_other_notebooks(site: str, browse
         page.click(".jp-Notebook a[href*='scripting.md']")
         expect(page.locator(".jp-MarkdownViewer h1")).to_contain_text("Drive an election")
         page.click(f".lm-TabBar-tab:has-text('{TOUR}')")
-        page.click(".jp-Notebook a[href*='01_why_elect']")
-        expect(page.locator(".jp-Notebook h1", has_text="Why elect a leader")).to_be_visible()
+        page.click(".jp-Notebook a[href*='01_bully_and_rings']")
+        expect(page.locator(".jp-Notebook h1", has_text="Bully")).to_be_visible()
 
 
 def test_a_request_of_the_kernel_to_another_host_is_noticed(site: str, browser: Any) -> None:

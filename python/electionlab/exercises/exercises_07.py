@@ -1,4 +1,4 @@
-"""Exercises for notebook 10: leases, clocks and fencing tokens."""
+"""Exercises for notebook 7: leases and fencing tokens."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises import Judgement, exercise, forms, right, takes, wrong
 from electionlab.exercises.rules import fencing
-from electionlab.model.network import Machine, Network, Resource
+from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 
 _TTL_MS = 10_000
@@ -38,7 +38,7 @@ def _isolated_holder(believed_ms: float) -> Cluster:
 
 
 @exercise("""
-    10.1: a number of milliseconds
+    7.1: a number of milliseconds
 
     A lease lasts 10 s. The holder's clock may run 2% slow, and the manager's may run 3% fast. For
     how many milliseconds, measured on its own clock, can the holder safely use the lease?
@@ -61,33 +61,7 @@ def _judge_belief(answer: float) -> Judgement:
 
 
 @exercise("""
-    10.2: a time in ms, from 100 to 200
-
-    Repeat the `sleeper` experiment with seed 3 and no fencing. Find a time between 100 and 200 ms
-    at which pausing the leader for 600 ms leads to a stale write.
-
-    - a job starts about every 25 ms and takes 5 ms. The pause must begin during a job.
-    - copy the body of sleeper into a loop, and try every time in range(100, 201).
-""")
-@takes(forms.number(100, 200))
-def _judge_pause(answer: float) -> Judgement:
-    cluster = Cluster(
-        PROTOCOLS["lease"](nodes=3), seed=3, initial_leader=1, resource=Resource(fencing="none")
-    )
-    cluster.run(until=answer)
-    cluster.pause(1)
-    cluster.run_for(600)
-    cluster.resume(1)
-    cluster.run_for(100)
-    assert cluster.resource is not None
-    if cluster.resource["stale"]:
-        return right("the leader was paused after checking its lease and before writing.")
-    why = "the leader was between jobs, so it rechecked its lease and wrote nothing."
-    return wrong(why, cluster, messages=["Write"], start_ms=answer - 50)
-
-
-@exercise("""
-    10.3: a function of a token and a dictionary that returns True or False
+    7.2: a function of a token and a dictionary that returns True or False
 
     Implement the resource's fencing check. Your function receives the token of a write and a
     dictionary, which starts empty and is kept between calls. It returns `True` to accept the write
