@@ -60,7 +60,7 @@ def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(
         page = watched.page
         page.goto((site / "docs/index.html").as_uri())
         run = page.wait_for_selector("iframe.run").content_frame()
-        expect(run.locator("[data-node][aria-label*=candidate]")).to_have_count(1)
+        expect(run.locator(".el-is-candidate")).to_have_count(1)
         expect(run.get_by_role("button", name="Play", exact=True)).to_be_visible()  # reduced motion
         expect_text(run, ".el-hint", re.compile("^Click a node"))
         skip_to(run, "node 5 leads term 1")
