@@ -224,7 +224,7 @@ def test_a_slow_device_loses_no_action_and_raises_no_alert(
             others.insert(chance.choice([1, 2]), chance.choice([".el-skip", ".el-freeze"]))
             page.evaluate(CLICK_ALL, [*others, ".el-more"])
             page.wait_for_selector(".el-less")
-            clicked += nodes
+            clicked.extend(nodes)
             page.wait_for_function("() => location.hash.includes('event=')")
             wait_until(lambda: kept() == clicked, f"the address has actions on {clicked}")
         if kind == "stories":
