@@ -12,7 +12,6 @@ from __future__ import annotations
 import dataclasses
 import importlib
 import inspect
-import math
 import pkgutil
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -131,21 +130,6 @@ def wrong(
 def too(answer: float, truth: float) -> str:
     """Returns a sentence such as "25 is too low."."""
     return f"{answer:,.10g} is too {'low' if answer < truth else 'high'}."
-
-
-def rounds(answer: float, truth: float) -> bool:
-    """Whether an answer is a positive ``truth``, rounded or cut to at least two significant digits.
-
-    Raises:
-        ValueError: It is rounded to one digit, which a wrong calculation could give as well.
-    """
-    unit = 10.0 ** (math.floor(math.log10(truth)) - 1)
-    cut = math.floor(round(truth / unit, 9)) * unit
-    if abs(answer - truth) <= unit / 2 or math.isclose(answer, cut):
-        return True
-    if math.isclose(answer, round(truth / unit / 10) * unit * 10):
-        raise ValueError(f"{answer:g} is rounded too much, so give at least two significant digits")
-    return False
 
 
 class Finding(NamedTuple):
@@ -303,8 +287,8 @@ def last_run() -> Cluster | Run:
 
     Example:
         >>> import electionlab as el
-        >>> el.exercises.check("9.3", 5)  # doctest: +ELLIPSIS
-        9.3: not yet: ...
+        >>> el.exercises.check("6.2", 5)  # doctest: +ELLIPSIS
+        6.2: not yet: ...
         >>> el.exercises.last_run().nodes[5].role
         'follower'
     """

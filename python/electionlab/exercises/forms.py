@@ -147,17 +147,6 @@ def range_ms(said: Any) -> tuple[float, float]:
     return low, high
 
 
-def record(*fields: Form[Any]) -> Form[tuple[Any, ...]]:
-    """Returns the form of a tuple in which each place has its own form."""
-
-    def read(said: Any) -> tuple[Any, ...]:
-        if not isinstance(said, (tuple, list)) or len(said) != len(fields):
-            raise _wrong_form_error(said, f"a tuple of {len(fields)} values")
-        return tuple(field(each) for field, each in zip(fields, said, strict=True))
-
-    return read
-
-
 def instance(kind: type[T], what: str) -> Form[T]:
     """Returns the form of an object of a class, which a student knows as ``what``."""
 

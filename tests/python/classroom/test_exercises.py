@@ -115,12 +115,11 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
 @pytest.mark.parametrize(
     ("name", "good", "bad"),
     [
-        ("10.1", [9500, 9510, 9514, 9514.6, 9515], [9000, 9520, 9600]),
-        ("13.2", [0.16, 0.161, Decimal("0.1611")], [0.15, 0.17, 3.84 / 20]),
+        ("7.1", [9500, 9510, 9514, Decimal("9514.6"), 9515], [9000, 9520, 9600]),
         ("3.2", [["40-80", (80, 160), [200, 350]]], [(40, 80), "200-350"]),
         ("1.1", [31, 31.0, Fraction(31), np.float32(31), np.int64(31)], [30, 32]),
         ("2.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
-        ("15.1", [["A", "D", "F"]], [["a", "d"]]),
+        ("8.4", [["A", "D", "F"]], [["a", "d"]]),
     ],
 )
 @pytest.mark.slow
@@ -134,11 +133,7 @@ def test_roundings_and_other_spellings_pass_but_near_misses_do_not(
         assert (judgement.right, judgement.malformed) == (False, False), answer
 
 
-def test_one_digit_is_too_few_but_costs_no_hint() -> None:
-    assert exercises.judge("13.2", 0.2).malformed
-
-
-#: A wrong answer to each exercise that a single run can refute.
+#: A wrong answer to each exercise.
 REFUTED = {
     "1.1": 25,
     "1.3": [],
@@ -150,31 +145,25 @@ REFUTED = {
     "4.1": el.actions.partition([1], [2, 3, 4, 5]),
     "4.2": [[1, 2], [3, 4]],
     "4.3": lambda *_: True,
-    "8.1": 0,
-    "8.2": el.Paxos(5),
-    "8.3": 40,
-    "9.1": 11,
-    "9.2": [],
-    "9.3": 5,
-    "10.1": 5000,
-    "10.2": 150,
-    "10.3": lambda *_: True,
-    "12.1": 9,
-    "12.3": lambda _: True,
-    "13.1": 32,
-    "13.3": el.Raft(5, election_timeout_ms=(500, 900)),
-    "15.1": ["e"],
-    "15.2": [],
-    "15.3": lambda *_: True,
+    "5.1": 0,
+    "5.2": el.Paxos(5),
+    "6.1": [],
+    "6.2": 5,
+    "7.1": 5000,
+    "7.2": lambda *_: True,
+    "8.1": 9,
+    "8.2": lambda _: True,
+    "9.1": 32,
+    "9.2": el.Raft(5, election_timeout_ms=(500, 900)),
+    "8.4": ["e"],
+    "8.3": lambda *_: True,
     "2.2": [[1, 1], [1], [1]],
     "3.2": (200, 350),
 }
-#: These ask for a statistic, a formula or the absence of a run. Their feedback has the numbers.
-MEASURED = {"12.2", "13.2"}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in NAMES if name not in MEASURED])
+@pytest.mark.parametrize("name", NAMES)
 def test_a_wrong_answer_shows_the_run_that_refutes_it(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -196,7 +185,7 @@ def test_the_run_is_the_one_that_the_verdict_speaks_of() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["3.1", "13.3"])
+@pytest.mark.parametrize("name", ["3.1", "9.2"])
 def test_a_recovery_that_never_ends_is_not_given_a_time(name: str) -> None:
     judgement = exercises.judge(name, el.Raft(5, election_timeout_ms=(150, 150)))
     assert "more than" in judgement.why
@@ -286,14 +275,14 @@ def test_an_exercise_prints_its_question(name: str, capsys: pytest.CaptureFixtur
 
 
 def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) -> None:
-    last = len(exercises.find("12.1").hints)
-    exercises.hint("12.1")
+    last = len(exercises.find("8.1").hints)
+    exercises.hint("8.1")
     for _ in range(last):
-        exercises.check("12.1", 1)
+        exercises.check("8.1", 1)
     lines = capsys.readouterr().out.splitlines()
     numbers = [int(line.split()[1]) for line in lines if line.startswith("hint")]
     assert numbers == [*range(1, last + 1)]
-    assert lines[-1] == "the solution is in docs/teaching/solutions/12.md"
+    assert lines[-1] == "the solution is in docs/teaching/solutions/08.md"
 
 
 def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -305,10 +294,10 @@ def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.Mon
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    assert not el.exercises.judge("12.1", 1).right
-    assert el.exercises.judge("12.1", 5).right
+    assert not el.exercises.judge("8.1", 1).right
+    assert el.exercises.judge("8.1", 5).right
     assert capsys.readouterr().out == ""
-    exercises.hint("12.1")
+    exercises.hint("8.1")
     assert capsys.readouterr().out.startswith("hint 1 of ")
 
 
@@ -321,8 +310,8 @@ def test_an_exception_in_an_answer_is_reported(capsys: pytest.CaptureFixture[str
 
 @pytest.mark.parametrize(
     ("name", "allowed"),
-    [(12.1, "a notebook and an exercise"), ("12", "a notebook and an exercise"),
-     ("12.99", "12.1, 12.2"), ("99.1", "must be one of"), ("12.x", "a notebook and an exercise")],
+    [(8.1, "a notebook and an exercise"), ("8", "a notebook and an exercise"),
+     ("8.99", "8.1, 8.2"), ("99.1", "must be one of"), ("8.x", "a notebook and an exercise")],
 )  # fmt: skip
 def test_an_unknown_name_is_refused(name: object, allowed: str) -> None:
     for call in (exercises.find, exercises.hint, lambda n: exercises.check(n, 1)):

@@ -9,7 +9,7 @@ import pytest
 
 import electionlab as el
 
-PARAMETERS = {"1.4": "node, sender", "2.3": "node, candidate, term", "10.3": "token, memory"}
+PARAMETERS = {"1.4": "node, sender", "2.3": "node, candidate, term", "7.2": "token, memory"}
 ADOPT = "if term > node.term: node.term, node.voted_for = term, None\n"
 GRANT = "node.voted_for = candidate; return True\nreturn False"
 
@@ -30,9 +30,9 @@ node.send_ok(sender); return True"""),
     "bully: the highest survivor leads at once": ("1.4", """node.send_ok(sender)
 if node.number == 3: node.become_leader()
 elif not node.electing: node.start_election()"""),
-    "fencing: highest": ("10.3", """memory["top"] = max(token, memory.get("top", float("-inf")))
+    "fencing: highest": ("7.2", """memory["top"] = max(token, memory.get("top", float("-inf")))
 return token == memory["top"]"""),
-    "fencing: tokens as keys": ("10.3", "memory[token] = object()\nreturn token == max(memory)"),
+    "fencing: tokens as keys": ("7.2", "memory[token] = object()\nreturn token == max(memory)"),
 }  # fmt: skip
 
 #: The exercise, the function's body, and the invariant that the run breaks.
@@ -84,15 +84,15 @@ free = node.voted_for in (None, candidate); node.voted_for = candidate; return f
     "bully: leads while it waits": ("1.4", """node.send_ok(sender)
 if node.electing and node.number == 2: node.become_leader()
 elif not node.electing: node.start_election()""", "one_leader"),
-    "fencing: accepts all": ("10.3", "return True", "fencing"),
-    "fencing: refuses all": ("10.3", "return False", "fencing"),
+    "fencing: accepts all": ("7.2", "return True", "fencing"),
+    "fencing: refuses all": ("7.2", "return False", "fencing"),
     "fencing: each token once": (
-        "10.3", "new = token > max(memory, default=0); memory[token] = 1; return new", "fencing"),
+        "7.2", "new = token > max(memory, default=0); memory[token] = 1; return new", "fencing"),
     "fencing: keeps the first token": (
-        "10.3", "return token >= memory.setdefault('top', token)", "fencing"),
+        "7.2", "return token >= memory.setdefault('top', token)", "fencing"),
     "fencing: keeps a refused token": (
-        "10.3", "ok = token >= memory.get(0, 0); memory[0] = token; return ok", "fencing"),
-    "fencing: allows no gap": ("10.3", """if token - memory.get(0, 0) not in (0, 1): return False
+        "7.2", "ok = token >= memory.get(0, 0); memory[0] = token; return ok", "fencing"),
+    "fencing: allows no gap": ("7.2", """if token - memory.get(0, 0) not in (0, 1): return False
 memory[0] = token; return True""", "fencing"),
 }  # fmt: skip
 
@@ -143,7 +143,7 @@ def test_two_leaders_take_six_steps_if_every_vote_is_granted() -> None:
         ("1.4", "node.send_ok(9)", "9"),
         ("1.4", "node.send_ok()", "send_ok"),
         ("1.4", "node.electing = True", "electing"),
-        ("10.3", "return token >= memory['highest']", "KeyError"),
+        ("7.2", "return token >= memory['highest']", "KeyError"),
     ],
 )
 def test_a_slip_in_a_rule_is_named_and_is_not_a_bug(name: str, body: str, named: str) -> None:
