@@ -288,8 +288,10 @@ def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) 
 
 def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "scipy", None)
+    experiment = "electionlab.exercises.exercises_01.run_election"
+    monkeypatch.setattr(experiment, lambda *_, **__: require("scipy"))
     with pytest.raises(ModuleNotFoundError, match="this needs scipy"):
-        el.exercises.check("4.3", lambda *_: require("scipy"))
+        el.exercises.check("1.1", 31)
 
 
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
