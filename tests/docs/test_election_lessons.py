@@ -141,7 +141,7 @@ def test_the_checker_finds_the_second_vote_that_random_runs_miss() -> None:
 
 def test_the_timeout_decides_the_speed_and_the_stability() -> None:
     book = variables_of(9)
-    measured = book.four.measurement
+    measured = book.four().measurement
     for name in book.names:
         noticing, electing = (measured(name, f"{of}_ms_p50") for of in ("detection", "election"))
         assert noticing.value > 50 * electing.value
