@@ -2,7 +2,7 @@
 """Redraws the images in docs/images that have no script of their own.
 
     python dev/generate/images.py [readme] [runs] [cases] [checker] [measured] [reproductions]
-                                  [compare]
+                                  [compare] [first_page]
 
 Without arguments it draws all of them. See also gallery.py, report_images.py, screenshots.py and
 bench/accuracy/calibration.py.
@@ -23,9 +23,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
 import advice_accuracy
 import published
+from matplotlib.figure import Figure
 from PIL import Image
 
 import electionlab as el
+from electionlab._util.palette import INK, LEAD, ROLES, SOFT_INK
 from electionlab.plot.layout import fit
 from electionlab.plot.saving import save
 from electionlab.plot.style import write_title
@@ -56,6 +58,31 @@ def example(page: str, containing: str) -> dict[str, Any]:
 def readme() -> None:
     keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot(zoom=True))
     keep("timeouts", example("../README.md", "timeouts.png")["ax"])
+
+
+def first_page() -> None:
+    """The README's two examples, with so few marks that they can be read on a phone."""
+    trace = example("../README.md", "el.Cluster(")["cluster"].trace
+    ax = Figure((5, 2.7), layout="constrained").subplots()
+    trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["VoteRequest", "VoteReply"])
+    write_title(ax, "The leader crashes, and another is elected", "")
+    ax.set_xlabel("time (ms), stretched during the election")
+    save(ax, DOCS / "images/thumbnails/script.png", dpi=220)
+
+    sweep = example("../README.md", "timeouts.png")
+    p99_ms = sweep["result"].estimates("agreed_ms", "p99")["value_ms"]
+    ranges = [f"{low}-{high} ms" for low, high in sweep["ranges"]]
+    colours = [LEAD if ms == p99_ms.min() else ROLES["follower"].edge for ms in p99_ms]
+    ax = Figure((5, 2.5), layout="constrained").subplots()
+    ax.bar_label(ax.barh(ranges, p99_ms, 0.62, color=colours), fmt="%.0f ms", padding=5, color=INK)
+    ax.set(xticks=[], xmargin=0.18, frame_on=False)
+    ax.set_xlabel(
+        "time until all follow a new leader (99th percentile)", loc="left", color=SOFT_INK
+    )
+    ax.tick_params(length=0, pad=8, colors=SOFT_INK)
+    ax.invert_yaxis()
+    write_title(ax, f"Timeouts of {ranges[p99_ms.argmin()]} recover fastest")
+    save(ax, DOCS / "images/thumbnails/sweep.png", dpi=220)
 
 
 def runs() -> None:
@@ -114,7 +141,7 @@ def compare() -> None:
 
 
 if __name__ == "__main__":
-    functions = (readme, runs, cases, checker, measured, reproductions, compare)
+    functions = (readme, first_page, runs, cases, checker, measured, reproductions, compare)
     groups = {f.__name__: f for f in functions}
     for wanted in sys.argv[1:] or groups:
         if wanted not in groups:

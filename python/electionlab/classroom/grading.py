@@ -405,8 +405,7 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="two_leaders",
-            title="Raft as in the paper, without CheckQuorum: make two leaders act at once for "
-            "100 ms, with one fault.",
+            title="Raft: make two nodes lead at the same time for 100 ms. Use one fault.",
             protocol="raft",
             goals={"two_leaders_at_once": {"at_least_ms": 100.0}},
             faults_at_most=1,
@@ -421,10 +420,11 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="split_vote",
-            title="Raft: make two candidates split the vote, and end with a leader. "
+            title="Raft: make the vote split in two terms, and end with a leader. "
             "You may narrow the timeout range, but you may not use faults.",
             protocol="raft",
-            goals={"split_vote": {}, "agreement_at_the_end": {}},
+            # With some seeds, one vote splits although the student does nothing.
+            goals={"split_vote": {"at_least": 2}, "agreement_at_the_end": {}},
             free_options=("election_timeout_ms",),
             faults_at_most=0,
         ),

@@ -1,121 +1,67 @@
-"""Exercises for notebook 6: quorums and partitions."""
+"""Exercises for notebook 6: ZooKeeper."""
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterable
 
-from electionlab.actions import Action, crash, partition
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises import Judgement, exercise, forms, right, takes, wrong
-from electionlab.model.quorums import Quorum
-from electionlab.protocols.catalog import PROTOCOLS, Protocol
+from electionlab.protocols.catalog import PROTOCOLS
 
-_SHOW_UNTIL_MS = 1500
-
-
-def _leaders_after(protocol: Protocol, *actions: Action) -> tuple[set[int], Cluster]:
-    """Starts a cluster with these actions. Returns who leads within five seconds, and the run."""
-    cluster = Cluster(protocol, seed=1)
-    cluster.run(until=1)
-    for action in actions:
-        cluster.act(action)
-    seen: set[int] = set()
-    for end_ms in range(250, 5001, 250):
-        cluster.run(until=end_ms)
-        seen |= {int(node.node) for node in cluster.nodes.values() if node.role == "leader"}
-    return seen, cluster
+_HISTORIES = ((3, 3, 1), (2, 2, 7), (3, 3, 4), (3, 3, 4), (1, 1, 20))
+_MEMBERS = 7
 
 
-def _reject_with_run(why: str, cluster: Cluster) -> Judgement:
-    return wrong(why, cluster, end_ms=_SHOW_UNTIL_MS)
-
-
-def _judge_crashes(raft: Protocol, nodes: Iterable[int], why: str) -> Judgement:
-    for node in nodes:
-        leaders, cluster = _leaders_after(raft, crash(node))
-        if not leaders:
-            return _reject_with_run(
-                f"if node {node} crashes, the others cannot elect a leader.", cluster
-            )
-    return right(why)
+def _after_crashes(dead: Iterable[int]) -> Cluster:
+    cluster = Cluster(PROTOCOLS["zk_recipe"](nodes=_MEMBERS), seed=1, initial_leader=1)
+    cluster.run(until=100)
+    for node in sorted(dead):
+        cluster.crash(node)
+    cluster.run_for(1000)
+    return cluster
 
 
 @exercise("""
-    6.1: a partition such as el.actions.partition([1], [2, 3, 4, 5])
+    6.1: a list of nodes, such as [1, 2]
 
-    Split five Raft nodes into as few groups as possible so that no group can elect a leader.
+    A group has seven members. Crash as many of them as you can at the same moment, so that there is
+    still a leader one second later. Which members do you crash? Compare this with what Raft could
+    survive.
 
-    - any group of three or more nodes is a majority.
-    - two groups are not enough, so try three.
+    - does the recipe ever need a majority of the members?
+    - the member with the lowest remaining sequence number is the leader, even if it is alone.
 """)
-@takes(forms.action("partition"))
-def _judge_partition(answer: Action) -> Judgement:
-    groups = forms.list_of(forms.nodes(5))(answer["groups"])
-    if sorted(itertools.chain(*groups)) != [1, 2, 3, 4, 5]:
-        raise ValueError("each of the nodes 1 to 5 must be in exactly one group")
-    raft = PROTOCOLS["raft"](nodes=5)
-    leaders, cluster = _leaders_after(raft, partition(*groups))
-    if leaders:
-        return _reject_with_run(f"node {min(leaders)} can still win an election.", cluster)
-    for one, other in itertools.combinations(groups, 2):
-        fewer = [g for g in groups if g not in (one, other)] + [one + other]
-        leaders, cluster = _leaders_after(raft, partition(*fewer))
-        if not leaders:
-            why = f"you can use fewer groups, for example by merging {one} and {other}."
-            return _reject_with_run(why, cluster)
-    return right(f"none of your {len(groups)} groups has a majority of the five nodes.")
+@takes(forms.nodes(_MEMBERS))
+def _judge_crashes(answer: list[int]) -> Judgement:
+    cluster = _after_crashes(answer)
+    if cluster.leader is None:
+        return wrong("no member is left to become the leader.", cluster)
+    if len(answer) < _MEMBERS - 1:
+        extra = min(set(range(1, _MEMBERS + 1)) - set(answer))
+        cluster = _after_crashes([*answer, extra])
+        return wrong(f"if node {extra} crashes too, node {cluster.leader} still leads.", cluster)
+    most = (_MEMBERS - 1) // 2
+    return right(
+        f"node {cluster.leader} leads alone, because the recipe does not need a majority "
+        f"of the members. Raft would survive at most {most} crashes out of {_MEMBERS}."
+    )
 
 
 @exercise("""
-    6.2: a quorum such as el.Quorum.majority()
+    6.2: the number of a server, 1 to 5
 
-    Nodes 1, 2 and 3 are in one building, and nodes 4, 5 and 6 are in another. Design an `el.Quorum`
-    that meets two requirements. If the cable between the buildings breaks, the first building can
-    elect a leader and the second cannot. If the cable works, the cluster survives the crash of any
-    one node in the first building.
+    Zab servers 1 to 5 start at the same time. Their last transactions, given as (epoch, number),
+    are (3, 1), (2, 7), (3, 4), (3, 4) and (1, 20). Which server becomes the leader?
 
-    - give the votes different weights with el.Quorum.weighted([...]).
-    - the first building needs more than half of the total weight, and so do the five nodes that
-      remain after a crash.
-    - try a weight of 2 in the first building and 1 in the second.
+    - a newer epoch beats any number of transactions in an older one.
+    - if two histories are equal, the server with the higher number wins.
 """)
-@takes(forms.instance(Quorum, "an el.Quorum"))
-def _judge_buildings(answer: Quorum) -> Judgement:
-    raft = PROTOCOLS["raft"](nodes=6, quorum=answer)
-    leaders, cluster = _leaders_after(raft, partition([1, 2, 3], [4, 5, 6]))
-    if not leaders & {1, 2, 3}:
-        return _reject_with_run("when the cable breaks, the first building has no leader.", cluster)
-    if leaders & {4, 5, 6}:
-        return _reject_with_run(
-            "when the cable breaks, the second building also elects a leader.", cluster
-        )
-    why = "the first building can work alone, and the cluster survives a crash there."
-    return _judge_crashes(raft, (1, 2, 3), why)
-
-
-@exercise("""
-    6.3: a list of lists of nodes, such as [[1, 2], [2, 3]]
-
-    List the quorums for a cluster of four nodes so that nodes 1 and 2 can elect a leader on their
-    own. The cluster must also survive the crash of any one node.
-
-    - one quorum is [1, 2], and any two of your quorums must share a node.
-    - you need a quorum without node 1 and a quorum without node 2.
-    - take [1, 2], [1, 3] and [1, 4], and add a quorum without node 1.
-""")
-@takes(forms.list_of(forms.nodes(4)))
-def _judge_sets(answer: list[list[int]]) -> Judgement:
-    raft = PROTOCOLS["raft"](nodes=4, quorum=Quorum.sets(answer, unsafe=True))
-    for one, other in itertools.combinations(answer, 2):
-        if not set(one) & set(other):
-            rest = [node for node in range(1, 5) if node not in one]
-            cluster = _leaders_after(raft, partition(one, rest))[1]
-            return _reject_with_run(
-                f"{one} and {other} share no node, so each elects a leader.", cluster
-            )
-    leaders, cluster = _leaders_after(raft, partition([1, 2], [3], [4]))
-    if not leaders & {1, 2}:
-        return _reject_with_run("nodes 1 and 2 cannot elect a leader on their own.", cluster)
-    why = "any two of your quorums share a node, and the cluster survives any one crash."
-    return _judge_crashes(raft, range(1, 5), why)
+@takes(forms.node(len(_HISTORIES)))
+def _judge_history(answer: int) -> Judgement:
+    cluster = Cluster(PROTOCOLS["zab"](nodes=len(_HISTORIES), histories=list(_HISTORIES)), seed=1)
+    cluster.run_until_leader(agreed=True)
+    cluster.run_for(50)
+    if answer == cluster.leader:
+        return right("Zab compares the epoch, then the transaction, and then the server's number.")
+    why = f"another server has a newer history than server {answer}, or wins the tie."
+    return wrong(why, cluster)

@@ -15,6 +15,8 @@ import pytest
 
 import electionlab as el
 from electionlab import exercises
+from electionlab._util.optional import require
+from electionlab.exercises import forms
 from tests.support import ROOT
 
 SOLUTIONS = ROOT / "docs/teaching/solutions"
@@ -52,7 +54,7 @@ def failing(*_: object) -> None:
 #: No exercise can mean any of these.
 MALFORMED = [
     "",
-    "1,2,4",
+    "1,2,x",
     "1 2 4",
     "S9 leader term=7",
     "S1 leeder term=7",
@@ -80,7 +82,7 @@ MALFORMED = [
     el.Raft,
     el.Raft(2),
     el.Bully(5),
-    el.actions.crash(1),
+    el.actions.crash(99),
     [el.actions.crash(99)],
     [el.actions.cut(1, 99)],
     el.actions.partition([1], [99]),
@@ -90,7 +92,7 @@ MALFORMED = [
     np.zeros((2, 2)),
     lambda: None,
     lambda *_: None,
-    lambda *_: "yes",
+    lambda *_: "maybe",
     failing,
 ]
 
@@ -100,8 +102,8 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for answer in MALFORMED:
-        # The function of 2.4 acts through its node, so it may return anything.
-        if name == "2.4" and getattr(answer, "__name__", "") == "<lambda>":
+        # The function of 1.4 acts through its node, so it may return anything.
+        if name == "1.4" and getattr(answer, "__name__", "") == "<lambda>":
             continue
         exercises.check(name, answer)
         (line,) = capsys.readouterr().out.splitlines()
@@ -114,14 +116,11 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
 @pytest.mark.parametrize(
     ("name", "good", "bad"),
     [
-        ("5.3", [0.14, 0.143, 0.142, Fraction(1, 7), np.float32(1 / 7)], [1 / 6, 1 / 8, 0.15]),
-        ("10.1", [9500, 9510, 9514, 9514.6, 9515], [9000, 9520, 9600]),
-        ("13.2", [0.16, 0.161, Decimal("0.1611")], [0.15, 0.17, 3.84 / 20]),
-        ("21.1", [220, 222, 222.2], [210, 230, 9.3]),
-        ("2.1", [31, 31.0, np.int64(31)], [30, 32]),
-        ("4.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
-        ("4.3", [lambda n: np.floor(n / 2) + 1], [lambda n: n, lambda n: 0, lambda n: n + 1]),
-        ("15.1", [["A", "D", "F"]], [["a", "d"]]),
+        ("7.1", [9500, 9510, 9514, Decimal("9514.6"), 9515], [9000, 9520, 9600]),
+        ("3.2", [["40-80", (80, 160), [200, 350]]], [(40, 80), "200-350"]),
+        ("1.1", [31, 31.0, Fraction(31), np.float32(31), np.int64(31)], [30, 32]),
+        ("2.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
+        ("8.4", [["A", "D", "F"]], [["a", "d"]]),
     ],
 )
 @pytest.mark.slow
@@ -135,63 +134,42 @@ def test_roundings_and_other_spellings_pass_but_near_misses_do_not(
         assert (judgement.right, judgement.malformed) == (False, False), answer
 
 
-def test_one_digit_is_too_few_but_costs_no_hint() -> None:
-    assert exercises.judge("21.1", 200).malformed
-
-
-#: A wrong answer to each exercise that a single run can refute.
+#: A wrong answer to each exercise.
 REFUTED = {
-    "1.1": [4, 5],
-    "1.2": [el.actions.crash(n) for n in (2, 3, 4, 1)],
-    "1.3": lambda _: False,
-    "2.1": 25,
-    "2.2": 200,
-    "2.3": [],
-    "2.4": lambda *_: None,
-    "3.1": range(1, 8),
-    "3.3": 10,
-    "4.1": [5],
-    "4.2": [],
-    "4.3": lambda n: n,
-    "4.4": lambda *_: True,
-    "5.2": el.Raft(5),
-    "6.1": el.actions.partition([1], [2, 3, 4, 5]),
-    "6.2": el.Quorum.majority(),
-    "6.3": [[1, 2], [3, 4]],
-    "7.1": [],
-    "7.2": el.Raft(5),
-    "7.3": lambda *_: True,
-    "8.1": 0,
-    "8.2": el.Paxos(5),
-    "8.3": 40,
-    "9.1": 11,
-    "9.2": [],
-    "9.3": 5,
-    "10.1": 5000,
-    "10.2": 150,
-    "10.3": lambda *_: True,
-    "12.1": 9,
-    "12.3": lambda _: True,
-    "13.1": 32,
-    "13.3": el.Raft(5, election_timeout_ms=(500, 900)),
-    "15.1": ["e"],
-    "15.2": [],
-    "15.3": lambda *_: True,
-    "16.1": [3],
-    "16.2": [[1, 1], [1], [1]],
-    "21.2": el.Raft(5, election_timeout_ms=(200, 350)),
+    "1.1": 25,
+    "1.3": [],
+    "1.4": lambda *_: None,
+    "1.2": range(1, 8),
+    "2.1": [5],
+    "2.3": lambda *_: True,
+    "3.1": el.Raft(5),
+    "4.1": el.actions.partition([1], [2, 3, 4, 5]),
+    "4.2": [[1, 2], [3, 4]],
+    "4.3": lambda *_: True,
+    "5.1": 0,
+    "5.2": el.Paxos(5),
+    "6.1": [],
+    "6.2": 5,
+    "7.1": 5000,
+    "7.2": lambda *_: True,
+    "8.1": 9,
+    "8.2": lambda _: True,
+    "9.1": 32,
+    "9.2": el.Raft(5, election_timeout_ms=(500, 900)),
+    "8.4": ["e"],
+    "8.3": lambda *_: True,
+    "2.2": [[1, 1], [1], [1]],
+    "3.2": (200, 350),
 }
-#: These ask for a statistic, a formula or the absence of a run. Their feedback has the numbers.
-MEASURED = {"3.2", "5.1", "5.3", "12.2", "13.2", "21.1"}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in NAMES if name not in MEASURED])
+@pytest.mark.parametrize("name", NAMES)
 def test_a_wrong_answer_shows_the_run_that_refutes_it(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     exercises.check(name, REFUTED[name])
-    verdict, *run, hint = capsys.readouterr().out.splitlines()
+    verdict, hint, *run = capsys.readouterr().out.splitlines()
     assert verdict.startswith(f"{name}: not yet: ")
     assert run
     assert hint.startswith("hint 1 of ")
@@ -200,32 +178,59 @@ def test_a_wrong_answer_shows_the_run_that_refutes_it(
 def test_the_run_is_the_one_that_the_verdict_speaks_of() -> None:
     with pytest.raises(ValueError, match="no run yet"):
         exercises.last_run()
-    exercises.check("4.1", [2, 4])
+    exercises.check("2.1", [2, 4])
     assert exercises.last_run().leader == 1
-    assert exercises.judge("4.1", [1, 2, 3, 4]).run.node(3).role == "candidate"
-    assert exercises.judge("2.2", 120).run.violations
-    assert exercises.judge("2.2", 200).run.protocol.options["answer_timeout_ms"] == 199
-    assert len(exercises.judge("6.3", [[1, 2], [3, 4]]).run.acting_leaders) == 2
-    assert exercises.judge("4.1", [1, 2, 4]).run is None
+    assert exercises.judge("2.1", [1, 2, 3, 4]).run.node(3).role == "candidate"
+    assert len(exercises.judge("4.2", [[1, 2], [3, 4]]).run.acting_leaders) == 2
+    assert exercises.judge("2.1", [1, 2, 4]).run is None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["5.2", "13.3"])
+@pytest.mark.parametrize("name", ["3.1", "9.2"])
 def test_a_recovery_that_never_ends_is_not_given_a_time(name: str) -> None:
     judgement = exercises.judge(name, el.Raft(5, election_timeout_ms=(150, 150)))
     assert "more than" in judgement.why
     assert judgement.run.leader is None
 
 
+@pytest.mark.parametrize(
+    ("form", "answers", "meaning"),
+    [
+        (forms.truth, ["No", "false"], False),
+        (forms.number(), ["283", "283.0 ms"], 283),
+        (forms.nodes(5), [3, "3", "Node 3"], [3]),
+        (forms.nodes(5), ["1, 2 and 4", "1,2,4"], [1, 2, 4]),
+        (forms.name(["pre_vote"]), ["PreVote", "pre-vote"], "pre_vote"),
+        (forms.range_ms, [[40, 80], range(40, 80), "40-80", "40 to 80 ms"], (40, 80)),
+        (forms.action("crash"), [2], el.actions.crash(2)),
+        (forms.action("cut"), [(1, 2)], el.actions.cut(1, 2)),
+        (
+            forms.action("partition"),
+            [[[1], [2, 3]], ((1,), {2, 3})],
+            el.actions.partition([1], [2, 3]),
+        ),
+    ],
+)
+def test_natural_forms_of_an_answer_mean_the_same(
+    form: forms.Form[object], answers: list[object], meaning: object
+) -> None:
+    assert [form(answer) for answer in answers] == [meaning] * len(answers)
+
+
+def test_a_flat_list_is_not_taken_for_groups() -> None:
+    with pytest.raises(ValueError, match="not a list"):
+        forms.action("partition")([1, 2])
+
+
 def test_a_forbidden_fault_cannot_be_hidden_in_another_action() -> None:
     at = el.actions.at
     for fault in (el.actions.isolate(3), at(200, el.actions.partition([1, 2], [3]))):
-        assert exercises.judge("2.3", [at(100, fault)]).malformed
+        assert exercises.judge("1.3", [at(100, fault)]).malformed
 
 
 @pytest.mark.parametrize("logs", [[[1, 1, 1], [2], [1, 2]], [[2, 1, 1], [3], [3]]])
 def test_logs_that_cannot_occur_are_no_answer(logs: list[list[int]]) -> None:
-    judgement = exercises.judge("16.2", logs)
+    judgement = exercises.judge("2.2", logs)
     assert not judgement.right
     assert "allow_impossible" not in judgement.why
 
@@ -242,7 +247,7 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
 @pytest.mark.slow
 def test_a_notebook_gets_a_picture_or_the_debugger(notebook: list[Any]) -> None:
-    for name in ("4.1", "6.2", "4.4"):
+    for name in ("2.1", "4.2", "2.3"):
         exercises.check(name, REFUTED[name])
     *pictures, debugger = notebook
     assert [picture["text/html"][:4] for picture in pictures] == ["<img"] * 2
@@ -254,7 +259,7 @@ def test_a_notebook_without_matplotlib_gets_the_run_as_text(
     notebook: list[Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    exercises.check("4.1", [5])
+    exercises.check("2.1", [5])
     assert "VoteRequest" in capsys.readouterr().out
     assert not notebook
 
@@ -271,34 +276,36 @@ def test_an_exercise_prints_its_question(name: str, capsys: pytest.CaptureFixtur
 
 
 def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) -> None:
-    last = len(exercises.find("12.1").hints)
-    exercises.hint("12.1")
+    last = len(exercises.find("8.1").hints)
+    exercises.hint("8.1")
     for _ in range(last):
-        exercises.check("12.1", 1)
+        exercises.check("8.1", 1)
     lines = capsys.readouterr().out.splitlines()
     numbers = [int(line.split()[1]) for line in lines if line.startswith("hint")]
     assert numbers == [*range(1, last + 1)]
-    assert lines[-1] == "the solution is in docs/teaching/solutions/12.md"
+    assert lines[-1] == "the solution is in docs/teaching/solutions/08.md"
 
 
 def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "scipy", None)
+    experiment = "electionlab.exercises.exercises_01.run_election"
+    monkeypatch.setattr(experiment, lambda *_, **__: require("scipy"))
     with pytest.raises(ModuleNotFoundError, match="this needs scipy"):
-        el.exercises.check("5.1", 304)
+        el.exercises.check("1.1", 31)
 
 
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    assert not el.exercises.judge("12.1", 1).right
-    assert el.exercises.judge("12.1", 5).right
+    assert not el.exercises.judge("8.1", 1).right
+    assert el.exercises.judge("8.1", 5).right
     assert capsys.readouterr().out == ""
-    exercises.hint("12.1")
+    exercises.hint("8.1")
     assert capsys.readouterr().out.startswith("hint 1 of ")
 
 
 def test_an_exception_in_an_answer_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    exercises.check("1.3", lambda nodes: nodes[0].colour == "red")
+    exercises.check("2.3", lambda node, *_: node.colour == "red")
     said = capsys.readouterr().out
     assert "AttributeError" in said
     assert "colour" in said
@@ -306,8 +313,8 @@ def test_an_exception_in_an_answer_is_reported(capsys: pytest.CaptureFixture[str
 
 @pytest.mark.parametrize(
     ("name", "allowed"),
-    [(12.1, "a notebook and an exercise"), ("12", "a notebook and an exercise"),
-     ("12.99", "12.1, 12.2"), ("99.1", "must be one of"), ("12.x", "a notebook and an exercise")],
+    [(8.1, "a notebook and an exercise"), ("8", "a notebook and an exercise"),
+     ("8.99", "8.1, 8.2"), ("99.1", "must be one of"), ("8.x", "a notebook and an exercise")],
 )  # fmt: skip
 def test_an_unknown_name_is_refused(name: object, allowed: str) -> None:
     for call in (exercises.find, exercises.hint, lambda n: exercises.check(n, 1)):

@@ -1,20 +1,39 @@
 // The live figures of an article. Each has one slider, and shows a run or a distribution for its
-// position. dev/generate/articles.py writes their data.
+// position. dev/generate/articles.py writes their data. A notebook's sliders use the same figure.
 
 // A run that ends at a given time. The article explains it, so it needs no time for sentences.
 class Excerpt extends RunAnimation {
     // Simulates the run that the first line of a trace file describes. With `by_hand`, the engine
     // does not go on after its end.
-    constructor(engine, header) {
-        const { error, events } = engine.open(header, { by_hand: true });
+    static simulate(engine, header) {
+        const { error } = engine.open(header, { by_hand: true });
         if (error) throw new Error(error);
-        super(new About(engine.ask({ do: "hello" }).about), [], Infinity);
-        this.end = JSON.parse(header).end_ns / 1e6;
-        while (this.last < events) this.add(engine.ask({ do: "animation", event: this.last }));
+        const parts = [];
+        for (let event = 0; !parts.at(-1)?.complete; event += parts.at(-1).states.length - 1) {
+            parts.push(engine.ask({ do: "animation", event }));
+        }
+        return new Excerpt({ about: engine.ask({ do: "hello" }).about, parts,
+            end: JSON.parse(header).end_ns / 1e6 });
+    }
+
+    // `parts` are the replies to "animation", and `messages` the kinds that the lanes show.
+    constructor({ about, parts, end, messages = [] }) {
+        super(new About(about), [], Infinity);
+        this.end = end || 1;
+        this.arrowKinds = messages;
+        for (const part of parts) this.add(part);
         this.leaders = this.about.topology.order
             .filter((n) => this.states.at(-1).nodes[n].role === "leader");
-        this.writes = this.rows.filter((row) => row.kind === "deliver" &&
-            row.message_kind === "Write").map((row) => this.writeOf(row));
+        const rowsOf = (kind, message) =>
+            this.rows.filter((row) => row.kind === kind && row.message_kind === message);
+        this.takeovers = rowsOf("send", "TakeOverReply");
+        // A write that the resource has not answered yet has no outcome to show.
+        const replies = rowsOf("send", "WriteReply");
+        this.writes = rowsOf("deliver", "Write").flatMap((row) => {
+            const reply = replies.find(({ step, fields: { job, takeover } }) =>
+                step >= row.step && job === row.fields.job && takeover === row.fields.takeover);
+            return reply ? [this.writeOf(row, reply)] : [];
+        });
         this.computePace();
     }
 
@@ -30,14 +49,16 @@ class Excerpt extends RunAnimation {
     }
 
     // The life of a write, from the start of its job to its arrival at the resource.
-    writeOf({ step, node, peer, message, time_ns: ns, fields: { token } }) {
+    writeOf({ step, node, peer, message, time_ns: ns, fields: { token, takeover } }, reply) {
         const sends = this.rows.filter((row) => row.kind === "send"), { states } = this;
         const sent = sends.find((row) => row.message === message).step;
         const works = (i) => "write" in states[i].nodes[peer].timers;
         const begun = states.findLastIndex((_, i) => i && i < sent && works(i) && !works(i - 1));
-        return { from: peer, to: node, token, begun: states[begun].now, sent: states[sent].now,
-            at: ns / 1e6, isStale: token < states[step - 1].nodes[node].epoch,
-            accepted: sends.find((row) => row.step === step).fields.accepted };
+        // The tokens cannot tell which write is stale, because two leaders may have the same one.
+        const isStale = this.takeovers.some((row) =>
+            row.step <= reply.step && row.fields.takeover > takeover);
+        return { from: peer, to: node, token, begun: states[begun < 0 ? sent : begun].now,
+            sent: states[sent].now, at: ns / 1e6, isStale, accepted: reply.fields.accepted };
     }
 
     // Divides the time into the periods in which `key(node n)` stays the same.
@@ -107,11 +128,17 @@ const OUTCOMES = {
 // The timeline of a figure has a lane for each node, and its time runs evenly. So the whole run is
 // visible at once, and the reader sees what the slider moves.
 function drawLanes(svg, run, width) {
-    const { about } = run, members = about.topology.order, hasWrites = run.writes.length > 0;
-    // The resource lies between its writers, so that no write crosses a lane.
-    const order = hasWrites ? [about.members + 1, members[0], about.actors, ...members.slice(1)]
-        : members;
-    const left = hasWrites ? 64 : 50, high = hasWrites ? 41 : Math.min(132 / order.length, 40);
+    const { about } = run, members = about.topology.order, resource = run.takeovers[0]?.node;
+    const services = about.labels.map((_, i) => i + 1).slice(about.members);
+    const order = [...services.filter((n) => n !== resource), ...members];
+    // The resource lies between its writers, so that few writes cross a lane.
+    const writer = order.findIndex((n) => run.takeovers.some((row) => row.peer === n));
+    if (resource) order.splice(writer + 1, 0, resource);
+    const nameOf = (n) => (n > about.members ? about.kinds[n - 1].replace(/.*manager/, "lease")
+        : `${about.labelWord === "number" ? "node " : ""}${about.shortName(n, 9)}`);
+    const left = 8 + 7 * Math.max(...order.map((n) => nameOf(n).length));
+    const hasArrows = run.arrowKinds.length > 0;
+    const high = resource || hasArrows ? 41 : clip(132 / order.length, 14, 40);
     const half = Math.min(high / 2 - 1.5, 10), base = high * order.length + 2;
     const x = (t) => left + ((width - left) * t) / run.end;
     const y = (n) => high * (order.indexOf(n) + 0.5);
@@ -129,28 +156,46 @@ function drawLanes(svg, run, width) {
     });
     const holders = (n) => run.periods(n, (node) => node.leader)
         .map(({ node: { leader }, ...period }) =>
-            leader && bar(n, period, "held", `held by node ${leader}`, `node ${leader}`));
-    const takenOver = (n) => run.periods(n, (node) => node.epoch > 1).slice(1)
-        .map((period) => bar(n, period, "held"));
-    const lanes = order.flatMap((n) => {
-        const isManager = n > about.members && n < about.actors;
-        return [draw("path", { class: "el-lane-line", d: `M${left} ${y(n)}H${width}` }),
-            draw("text", { y: y(n) + 4,
-                text: isManager ? "lease" : n > about.members ? about.kinds[n - 1] : `node ${n}` }),
-            ...(isManager ? holders(n) : n > about.members ? takenOver(n) : member(n))];
+            leader && bar(n, period, "held", `held by ${nameOf(leader)}`, nameOf(leader)));
+    const takenOver = (n) => run.takeovers.filter((row) => row.fields.takeover > 1).slice(0, 1)
+        .map((row) => bar(n, { from: row.time_ns / 1e6, to: run.end }, "held"));
+    const lanes = order.flatMap((n) => [
+        draw("path", { class: "el-lane-line", d: `M${left} ${y(n)}H${width}` }),
+        draw("text", { y: y(n) + 4, text: nameOf(n) }),
+        ...(n === resource ? takenOver(n) : n > about.members ? holders(n) : member(n))]);
+    const walls = run.cuts.flatMap(({ at, sides }, i) => {
+        const side = (n) => sides.findIndex((nodes) => nodes.includes(n));
+        const split = sides ? order.filter((n) => side(n) >= 0) : [];
+        return split.filter((n, k) => k && side(n) !== side(split[k - 1])).map((n) =>
+            draw("path", { class: "el-wall",
+                d: `M${x(at)} ${y(n) - high / 2}H${x(run.cuts[i + 1]?.at ?? run.end)}` }));
     });
-    const walls = run.cuts.filter(({ sides }) => sides).map(({ at, sides: [near] }) =>
-        draw("path", { class: "el-wall", d: `M${x(at)} ${y(near.at(-1)) + high / 2}H${width}` }));
+    const sentAt = new Map(run.rows.filter((row) => row.kind === "send")
+        .map((row) => [row.message, row.time_ns]));
+    const arrows = run.rows.filter((row) => ["deliver", "drop"].includes(row.kind) &&
+        run.arrowKinds.includes(row.message_kind)).map((row) => {
+        const p = { x: x((sentAt.get(row.message) ?? row.time_ns) / 1e6), y: y(row.peer) };
+        const q = { x: x(row.time_ns / 1e6), y: y(row.node) };
+        return draw("path", { class: `el-lane-arrow el-lane-${row.kind}`, d: linkPath(p, q, 7) });
+    });
+    const lastStale = run.writes.findLast((write) => write.isStale);
+    // Where the tokens of one writer would overlap, only a stale write shows its own.
+    const isCrowded = run.writes.filter((write, i) => run.writes[i + 1]?.from === write.from &&
+        x(run.writes[i + 1].at) - x(write.at) < 16).length > 2;
     const writes = [...run.writes].sort((a, b) => a.isStale - b.isStale).map((write) => {
         const { from, to, begun, sent, at, token, isStale, accepted } = write;
         const way = Math.sign(y(to) - y(from)), edge = y(from) + way * (half + 3);
         const cy = y(to) - 7 * way; // two writes that arrive together both stay visible
         const look = !accepted ? "el-refused" : isStale ? "el-stale" : "";
+        const isDot = isCrowded && !look, hasRoom = x(at) + 170 < width;
         return draw("g", { class: `el-write ${look}` },
             draw("path", { class: "el-job", d: `M${x(begun)} ${edge}H${x(sent)}` }),
             draw("path", { d: `M${x(sent)} ${edge}L${x(at)} ${cy}` }),
-            draw("circle", { cx: x(at), cy, r: 8.5 }),
-            draw("text", { x: x(at), y: cy + 4, text: token }),
+            draw("circle", { cx: x(at), cy, r: isDot ? 3.5 : 8.5 }),
+            isDot ? null : draw("text", { x: x(at), y: cy + 4, text: token }),
+            write !== lastStale ? null : draw("text", { class: "el-stale-words",
+                x: Math.max(x(at) + (hasRoom ? 96 : -90), 76), y: cy - 3 * way + 4,
+                text: `stale write ${accepted ? "accepted" : "refused"}` }),
             accepted ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
                 class: "el-refusal" }));
     });
@@ -162,14 +207,16 @@ function drawLanes(svg, run, width) {
     const beats = run.rows.filter((row) => row.kind === "deliver" && row.sign === "beat")
         .map((row) => draw("circle",
             { class: "el-heard", cx: x(row.time_ns / 1e6), cy: y(row.node), r: 2 }));
-    const step = [50, 100, 200, 500].find((ms) => x(ms) - left > 52), ticks = [];
-    for (let t = 0; x(t) < width - 22; t += step) {
+    const least = (52 * run.end) / Math.max(width - left, 52), ticks = [];
+    const step = [1, 2, 5, 10].map((k) => k * 10 ** Math.max(Math.floor(Math.log10(least)), 0))
+        .find((ms) => ms > least);
+    for (let t = 0; t < run.end && x(t) < width - 22; t += step) {
         ticks.push(draw("path", { class: "el-axis", d: `M${x(t)} ${base}v4` }),
             draw("text", { class: "el-ms", x: x(t), y: base + 17, text: t ? t : "0 ms" }));
     }
     svg.setAttribute("height", base + 22);
     svg.parentNode.style.setProperty("--el-names", `${left}px`);
-    clear(svg, ...lanes, ...beats, ...walls, ...writes, ...votes, ...ticks,
+    clear(svg, ...lanes, ...arrows, ...beats, ...walls, ...writes, ...votes, ...ticks,
         draw("path", { class: "el-axis", d: `M${left} ${base}H${width}` }));
 }
 
@@ -193,10 +240,6 @@ class RunFigure {
             make("div", { class: "el-scrub" }, this.future, this.time));
         root.prepend(this.ring.svg, this.chart,
             make("div", { class: "el-player" }, this.button, this.clock), this.verdict);
-    }
-
-    async start() {
-        this.engine = await this.page.startEngine();
         new ResizeObserver(() => this.drawLanes()).observe(this.chart);
         new IntersectionObserver((entries) => entries.at(-1).isIntersecting || this.play(false))
             .observe(this.root);
@@ -206,11 +249,15 @@ class RunFigure {
     async show(stop) {
         this.wanted = stop;
         this.root.setAttribute("aria-busy", true);
-        await (this.started ??= this.start());
+        const engine = await (this.engine ??= this.page.startEngine());
         await new Promise(requestAnimationFrame);
         if (this.wanted !== stop) return;
-        const run = this.animation = stop.run ??= new Excerpt(this.engine, stop.header);
-        const [isGood, verdict, details] = OUTCOMES[this.outcome](run);
+        const run = stop.run ??= Excerpt.simulate(engine, stop.header);
+        this.present(run, ...OUTCOMES[this.outcome](run));
+    }
+
+    present(run, isGood, verdict, details = "") {
+        this.animation = run;
         this.about = run.about;
         this.time.max = run.end;
         clear(this.verdict, make("b", { text: verdict, "data-good": String(isGood) }),
@@ -223,7 +270,8 @@ class RunFigure {
     }
 
     drawLanes() {
-        if (this.animation) drawLanes(this.lanes, this.animation, this.chart.clientWidth);
+        const width = this.chart.clientWidth; // 0 while a notebook hides the cell
+        if (this.animation && width) drawLanes(this.lanes, this.animation, width);
     }
 
     play(on) {
@@ -251,6 +299,43 @@ class RunFigure {
         this.time.setAttribute("aria-valuetext", this.clock.textContent = rounded(t));
         this.future.style.left = `${(100 * t) / this.animation.end}%`;
     }
+}
+
+// The widget of `el.classroom.sliders`, whose runs come from the kernel. Returns its clean-up.
+function showSliders(root, source, model) {
+    const frame = new Frame(root, [{ source }], null), positions = [...model.get("first")];
+    const box = make("figure", { class: "el-run-figure" });
+    const figure = new RunFigure(box, null, frame);
+    let isAsking = false;
+    // There is one request at a time, so that a fast drag builds no queue in the kernel.
+    const update = async () => {
+        if (isAsking) return;
+        box.setAttribute("aria-busy", isAsking = true);
+        const asked = [...positions], { error, text } = await source.ask({ positions: asked });
+        box.setAttribute("aria-busy", isAsking = false);
+        try {
+            if (error) throw new Error(error);
+            const run = JSON.parse(text);
+            figure.present(new Excerpt(run), null, run.sentence);
+            box.classList.remove("el-no-run");
+        } catch ({ message }) {
+            box.classList.add("el-no-run");
+            clear(figure.verdict, make("b", { text: message, "data-good": "false" }));
+        }
+        if (String(asked) !== String(positions)) update();
+    };
+    box.append(make("div", { class: "el-control" }, ...model.get("controls").map(
+        ([name, texts], i) => sliderControl(name, [...texts.keys()], (k) => texts[k], positions[i],
+            (k) => {
+                positions[i] = k;
+                update();
+            }))));
+    root.append(make("div", { class: "el-article el-sliders" }, box));
+    update();
+    return () => {
+        figure.play(false);
+        frame.close();
+    };
 }
 
 // The distribution of the downtime. A click on a bar opens that trial in the playground.
