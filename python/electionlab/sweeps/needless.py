@@ -206,7 +206,8 @@ def _upper_bound(rate: Estimate, reason: str) -> Estimate:
     """Turns the rate of recently elected leaders into a bound for a month."""
     warning = (
         f"The rate is only an upper bound. Because {reason}, some terms are more stable than "
-        "others, and these fill most of a month. A higher count_events may give the rate itself."
+        "others, and these fill most of a month. Only counting (count_events) can give the "
+        "rate itself, and nothing is counted with drawn_once."
     )
     return Estimate(rate.high, 0.0, rate.high, rate.trials, 0, at_most=True, warning=warning)
 
