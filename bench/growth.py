@@ -229,17 +229,20 @@ def plot(rows: list[Row], file: Path) -> None:
     size = max(n for rate in rates.values() for n in rate if n <= 1000)
     at_size = {name: rate[size] for name, rate in rates.items() if size in rate}
     named = dict.fromkeys(sorted(at_size, key=at_size.__getitem__)[:3], style.NO)
-    named["raft"] = "#0072B2"
+    named["raft"] = style.LEAD
     ax = style.axes_or_new(None, 6.0, 3.4)
     for name, rate in rates.items():
         colour = named.get(name, "#C4C4C4")
         ax.plot(list(rate), list(rate.values()), color=colour, zorder=2 + (name in named))
         if name in named:
+            # Other lines pass to the right of one that ends early.
+            is_short = max(rate) < max(map(max, rates.values()))
             ax.annotate(
                 type(make_protocol(name, 3)).__name__,
                 (max(rate), rate[max(rate)]),
-                (4, 0),
+                (-6, -4) if is_short else (4, 0),
                 textcoords="offset points",
+                ha="right" if is_short else "left",
                 va="center",
                 color=colour,
                 weight="bold",

@@ -142,7 +142,7 @@ def plot() -> Any:
             y += 1
             labels[y] = c.case
             value, low, high = c.error
-            ax.errorbar(value, y, xerr=[[value - low], [high - value]], fmt="o", color="#0072B2")
+            ax.errorbar(value, y, xerr=[[value - low], [high - value]], fmt="o", color=style.LEAD)
             numbers = f"{factor * c.predicted.value:#.3g} / {factor * c.real.value:#.3g} {unit}"
             style.write(ax, 1.02, y, numbers, **beside)
         y += 2

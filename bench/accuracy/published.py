@@ -29,15 +29,13 @@ from electionlab import actions
 from electionlab._util.validation import real_number, whole_number
 from electionlab.delays import DelayLike
 from electionlab.experiments import schedule
-from electionlab.plot import sizes, style
+from electionlab.plot import charts, sizes, style
 from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.formulas import split_vote_probability, swim_detection_periods
 from electionlab.sweeps.intervals import of_mean, of_quantile, of_share
 from electionlab.sweeps.run import complete, sweep
 
-_COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7")
-_MARKERS = ("o", "s", "^", "D")
 _X_NAMES = {
     "servers": "servers that survive",
     "setting": "servers, of them failed, latency as a share of the range",
@@ -82,7 +80,7 @@ class Reproduction:
         groups = list(frame.groupby(self.by)) if self.by else [("", frame)]
         entries: list[tuple[Any, str]] = []
         for number, (name, rows) in enumerate(groups):
-            colour, marker = _COLOURS[number % 4], _MARKERS[number % 4]
+            colour, marker = charts.COLOURS[number % 4], charts.MARKERS[number % 4]
             x = list(range(len(rows))) if named else rows[self.x].tolist()
             word = "" if isinstance(name, str) else f" {self.by}"
             suffix = f", {name!s}{word}" if self.by else ""
@@ -112,8 +110,7 @@ class Reproduction:
             ax.set_xticks(range(len(frame)), frame[self.x].tolist(), rotation=40, ha="right")
         elif frame[self.x].dtype.kind == "i":
             ax.set_xticks(sorted(set(frame[self.x])))
-        ax.set_xlabel(_X_NAMES.get(self.x, self.x))
-        ax.set_ylabel(self.quantity)
+        charts.label_axes(ax, _X_NAMES.get(self.x, self.x), self.quantity)
         if self.limit is None:
             ax.set_ylim(bottom=0)
         else:  # the figure must show the distance from the limit

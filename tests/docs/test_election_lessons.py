@@ -60,6 +60,8 @@ def test_raft_needs_a_majority_and_a_new_enough_log() -> None:
     assert list(answers["outcome"]) == ["applied"] * 6
     assert (book.stale.node(3).role, book.broken.leader) == ("candidate", 3)
     assert not book.stale.node(2).disk["voted_for"]
+    for value in map(str, range(101, 107)):
+        assert [n for n, log in book.broken.logs.items() if value in [e.label for e in log]] == [1]
     assert "leader_completeness" in {each["invariant"] for each in book.broken.violations}
 
 

@@ -12,7 +12,6 @@ from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.lines import Line2D
 from matplotlib.patches import FancyBboxPatch, Rectangle
 from matplotlib.transforms import Affine2D, ScaledTranslation, Transform
 
@@ -20,7 +19,7 @@ from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import LogEntry, Node
 from electionlab.plot import sizes, style
-from electionlab.plot.lanes import Entry, Lanes, points_of
+from electionlab.plot.lanes import Lanes, points_of
 from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import Protocol, epoch_word
 
@@ -35,6 +34,8 @@ Columns = dict[int, tuple[float, float]]
 _LARGE_CELL, _MEDIUM_CELL, _SMALL_CELL = 31.0, 24.0, 11.0
 # The width, in points, of the panel that shows the final logs beside a space-time diagram.
 _PANEL_WIDTH = 190.0
+# The room, in points, for a text such as "3 known committed" after a row.
+_COUNT_WIDTH = 105.0
 # The limits for drawing every change of the logs in a space-time diagram. If the diagram covers
 # more than 400 events, or a log has more than 200 entries, only the final logs are drawn.
 _MAX_EVENTS, _MAX_ENTRIES = 400, 200
@@ -49,7 +50,6 @@ def plot_logs(
     *,
     ax: Axes | None = None,
     title: str | None = None,
-    legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
     """Draws each member's log as a row of cells, with one colour per term.
@@ -62,7 +62,6 @@ def plot_logs(
         cluster: The cluster to draw. Use ``trace.replay()`` or ``run.cluster()`` to get one.
         ax: Axes to draw on, or None for a new figure.
         title: The title. By default, a sentence that compares the logs.
-        legend: Whether to add a legend.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
@@ -79,17 +78,20 @@ def plot_logs(
         raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
     logs, word, pitch = [n.log or [] for n in nodes], epoch_word(cluster.protocol), _LARGE_CELL + 8
     height = pitch * len(nodes) + 14
-    needed = _total_width(_choose_columns(logs, _LARGE_CELL, 560)) + 6
+    needed = _total_width(_choose_columns(logs, _LARGE_CELL, 560, word)) + _COUNT_WIDTH + 1
     ax = style.axes_or_new(ax, max(needed, 340) / 72, height / 72 / sizes.current().height_share)
     available = ax.bbox.width / ax.figure.dpi * 72
-    columns = _choose_columns(logs, _LARGE_CELL, available - 5)
+    columns = _choose_columns(logs, _LARGE_CELL, available - _COUNT_WIDTH, word)
     ax.set(xlim=(-3, available - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
     ax.set_axis_off()
     _write_indexes(ax, Affine2D().translate(0, pitch / 2) + ax.transData, columns)
     notes = _memberships(nodes)
     for row, (node, log, note) in enumerate(zip(nodes, logs, notes, strict=True)):
         place = Affine2D().translate(0, -pitch * row) + ax.transData
-        _draw_row(ax, place, log, columns, _LARGE_CELL, f"log-{node.node}")
+        _draw_row(ax, place, log, columns, _LARGE_CELL, f"log-{node.node}", word)
+        end = _total_width({i: column for i, column in columns.items() if abs(i) <= len(log)})
+        counts = "\n".join(_counts(log))
+        style.write(ax, end + 5, 0, counts, transform=place, va="center", color=_NOTE_COLOUR)
         role = f"{node.role} in {word} {node.epoch}"
         role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
         left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
@@ -107,8 +109,6 @@ def plot_logs(
     caption = f"{style.plain(name)}, seed {cluster.seed}, at {style.digits(cluster.now)} ms"
     compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _NOT_A_MEMBER]
     style.write_title(ax, _logs_headline(compared) if title is None else title, caption)
-    if legend:
-        style.show_legend(ax, _legend_entries(logs, word))
     return ax
 
 
@@ -181,7 +181,9 @@ def _total_width(columns: Columns) -> float:
     return sum(width for _, width in columns.values())
 
 
-def _choose_columns(logs: Sequence[Log], height: float, available: float) -> Columns:
+def _choose_columns(
+    logs: Sequence[Log], height: float, available: float, word: str = ""
+) -> Columns:
     """Chooses which log indexes fit into the available width, and gives each one a column.
 
     If not all indexes fit, the last index has the highest priority. Next comes the first index at
@@ -194,8 +196,8 @@ def _choose_columns(logs: Sequence[Log], height: float, available: float) -> Col
     def width_of(entry: LogEntry) -> float:
         if height == _SMALL_CELL:
             return 6.0 + 5 * len(str(entry.term))
-        letters = max(len(_entry_label(entry)), 1.6 * len(str(entry.term)), len(str(entry.index)))
-        return height * (0.145 * letters + (0.4 if _is_configuration(entry) else 0.3))
+        letters = max(len(_entry_label(entry)), len(f"{word} {entry.term}"), len(str(entry.index)))
+        return height * (0.17 * letters + (0.4 if _is_configuration(entry) else 0.3))
 
     def lay_out(indexes: Iterable[int]) -> Columns:
         columns: Columns = {}
@@ -229,7 +231,7 @@ def _choose_columns(logs: Sequence[Log], height: float, available: float) -> Col
 
 
 def _draw_row(
-    ax: Axes, place: Transform, log: Log, columns: Columns, height: float, gid: str
+    ax: Axes, place: Transform, log: Log, columns: Columns, height: float, gid: str, word: str = ""
 ) -> None:
     """Draws one log as a row of cells, starting at the origin of the transform ``place``."""
     common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
@@ -265,10 +267,11 @@ def _draw_row(
             **common,
         )
         ax.add_artist(cell)
-        y, size = (0.0, 7.0) if small else (0.18 * height, 0.37 * height)
-        style.write(ax, middle, y, str(entry.term), color=ink, fontsize=size, weight="bold", **text)
+        y, size = (0.0, 7.0) if small else (0.2 * height, 0.26 * height)
+        look = {"color": ink, "fontsize": size, **text}
+        style.write(ax, middle, y, f"{word} {entry.term}".strip(), **look)
         if not small:
-            style.write(ax, middle, -y, _entry_label(entry), color=ink, fontsize=height / 4, **text)
+            style.write(ax, middle, -0.8 * y, _entry_label(entry), weight="bold", **look)
 
 
 def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
@@ -282,35 +285,19 @@ def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
         style.write(ax, -9, 0, "log index", ha="right", **text_style)
 
 
-def _legend_entries(logs: Iterable[Log], word: str) -> list[Entry]:
-    def sign(
-        marker: str, face: str = _WHITE, edge: str = _NOTE_COLOUR, width: float = 1.2
-    ) -> Line2D:
-        return Line2D([], [], linestyle="", marker=marker, ms=8, mfc=face, mec=edge, mew=width)
-
-    entries = [entry for log in logs for entry in log]
-    labels = "".join(entry.label for entry in entries if _is_configuration(entry))
-    every = [
-        (entries, sign("$2$", style.TERMS[2], width=0), f"number, colour: entry's {word}"),
-        (any(e.committed for e in entries), sign("s", _NOTE_COLOUR), "committed"),
-        (not all(e.committed for e in entries), sign("s"), "not known to be committed"),
-        (
-            any(e.snapshot for e in entries),
-            sign("s", _NOTE_COLOUR, _SNAPSHOT_COLOUR, 3),
-            "in a snapshot",
-        ),
-        (labels, sign("o"), "configuration: {voters}"),
-        ("+" in labels, sign(""), "{voters}+{learners}"),
-        ("&" in labels, sign(""), "joint: {old}&{new}"),
-    ]
-    return [(handle, text) for used, handle, text in every if used]
+def _counts(log: Log) -> Iterator[str]:
+    """Yields the labels that explain a row's solid cells and its grey band."""
+    if known := sum(entry.committed for entry in log):
+        yield f"{known:,} known committed"
+    if compacted := sum(entry.snapshot for entry in log):
+        yield f"{compacted:,} in a snapshot"
 
 
 # --- in a space-time diagram ----------------------------------------------------------------------
 
 
-def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
-    """Adds the nodes' logs to a space-time diagram, and returns their legend entries.
+def draw_logs(ax: Axes, lanes: Lanes) -> bool:
+    """Adds the nodes' logs to a space-time diagram, and returns whether there are any.
 
     Each node's final log is drawn to the right of its lane, and the axes shrink to make room. A
     small copy of the log is drawn under the lane wherever the log changes.
@@ -319,33 +306,34 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
     if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM_CELL * len(
         lanes.nodes
     ):
-        return []
+        return False
     if not Cluster(protocol, seed=0, record=False).logs:
-        return []
+        return False
     members, changes = _replay_log_changes(lanes)
     logs = {node: state.log or [] for node, state in enumerate(members, 1) if node in lanes}
     every = [*logs.values(), *(log for _, _, log in changes)]
     if not any(every):
-        return []
+        return False
     box = ax.get_position()
     panel = min(_PANEL_WIDTH, 0.4 * ax.bbox.width * points)
     ax.set_position((box.x0, box.y0, box.width * (1 - panel / points / ax.bbox.width), box.height))
     ax.set_in_layout(True)
-    columns = _choose_columns(list(logs.values()), _MEDIUM_CELL, panel - 12)
+    word = lanes.trace.epoch_word
+    columns = _choose_columns(list(logs.values()), _MEDIUM_CELL, panel - 12, word)
     top = _transform_near(ax, lanes.end_ms, 0, 12, _MEDIUM_CELL / 2 + 3)
     _write_indexes(ax, top, columns)
     style.write(ax, 0, 13, "final logs", transform=top, weight="bold")
-    margin = Rectangle((0, 0), max(_total_width(columns), 105), 1, transform=top, visible=False)
-    ax.add_artist(margin).set_gid(style.MARGIN)
-    for node, note in enumerate(_memberships(members), 1):
+    for node, membership in enumerate(_memberships(members), 1):
         if node in lanes:
             place = _transform_near(ax, lanes.end_ms, lanes.y(node), 12, 0)
-            _draw_row(ax, place, logs[node], columns, _MEDIUM_CELL, f"log-{members[node - 1].node}")
+            gid = f"log-{members[node - 1].node}"
+            _draw_row(ax, place, logs[node], columns, _MEDIUM_CELL, gid, word)
+            note = "; ".join(filter(None, [*_counts(logs[node]), membership]))
             style.write(
                 ax, 1, -_MEDIUM_CELL / 2 - 10, note, transform=place, color=_NOTE_COLOUR, fontsize=7
             )
     _draw_changes(ax, lanes, changes)
-    return _legend_entries(every, lanes.trace.epoch_word)
+    return True
 
 
 def _transform_near(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:

@@ -18,6 +18,7 @@ from electionlab.classroom.case_studies.case import shown
 from electionlab.classroom.case_studies.kafka import TopicPartition
 from electionlab.classroom.case_studies.panels import Bars, Holders, Shares, Timeline
 from electionlab.cli import app
+from electionlab.traces import timeline
 from tests.support import ROOT
 
 RUNS = 30
@@ -32,6 +33,12 @@ def fact(name: str, label: str, seed: int = 1) -> float:
     value = result(name, seed).facts[label]
     assert not isinstance(value, str), (name, label, value)
     return value
+
+
+def leaders_of(name: str, label: str, seed: int) -> list[int]:
+    """The nodes that lead in the run of a panel, in the order of their first leadership."""
+    marks = timeline.marks(result(name, seed).clusters[label].trace)
+    return list(dict.fromkeys(mark.node for mark in marks if mark.kind == "leader"))
 
 
 # --- use cases, each with two seeds so that no claim depends on one -------------------------------
@@ -289,6 +296,42 @@ def test_only_backoff_ends_duelling_proposers(seed: int) -> None:
     assert fact("duelling_proposers", "no_back_off_ballots", seed) > 100
     assert fact("duelling_proposers", "random_back_off_runs_decided", seed) == RUNS
     assert fact("duelling_proposers", "random_back_off_decided_median_ms", seed) < 500
+
+
+@SEEDS
+@pytest.mark.parametrize(
+    ("name", "label", "leaders"),
+    [
+        ("handover", "handover", [1, 4]),
+        ("bottleneck", "spread_2", [2]),
+        ("rejoining_node", "pre_vote", [1]),
+        ("prevote_deadlock", "pre_vote", [4]),
+        ("chained", "plain", [2, 3]),
+        ("chained", "pre_vote_check_quorum", [2]),
+        ("quorum_loss", "pre_vote", [3]),
+        ("quorum_loss", "pre_vote_check_quorum", [3, 1]),
+        ("constrained", "old_log_pre_vote_check_quorum", [3]),
+        ("constrained", "equal_logs_pre_vote_check_quorum", [3, 1]),
+    ],
+)
+def test_the_nodes_lead_that_a_title_names(
+    name: str, label: str, leaders: list[int], seed: int
+) -> None:
+    assert leaders_of(name, label, seed) == leaders
+
+
+@SEEDS
+def test_the_nodes_that_a_title_blames_cause_the_trouble(seed: int) -> None:
+    for label in ("lock_only", "breadcrumb", "unreachable_goes_on"):
+        assert leaders_of("yarn", label, seed)[:-1] == [1]
+    assert leaders_of("bottleneck", "spread_1", seed)[:-1] == [1]
+    assert leaders_of("split_brain", "bully", seed) == [5, 2]
+    assert result("prevote_deadlock", seed).clusters["pre_vote"].node(2).leader == 4
+    terms = timeline.epoch_changes(result("rejoining_node", seed).clusters["plain"].trace)
+    assert {node for node, _, term in terms if term == 3} == {5}
+    for label, accepted in (("lease_none", True), ("lease_token", False)):
+        writes = timeline.stale_writes(result("paused_leader", seed).clusters[label].trace)
+        assert {(write.sender, write.accepted) for write in writes} == {(1, accepted)}
 
 
 def test_only_a_lost_disk_allows_two_leaders_in_one_term() -> None:

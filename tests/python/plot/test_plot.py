@@ -376,6 +376,26 @@ def test_too_many_messages_are_refused_gracefully() -> None:
     render(nothing)
 
 
+@pytest.mark.parametrize(
+    ("link", "order", "gap"),
+    [("bc", "abc", 1.5), ("cb", "abc", 1.5), ("bc", "cba", 0.5), ("ac", "abc", 0.5)],
+)
+def test_a_cut_and_its_label_lie_between_its_nodes(link: str, order: str, gap: float) -> None:
+    cluster = el.Cluster(el.Raft(nodes=["a", "b", "c"]), seed=1)
+    cluster.cut(link[0], link[1], both_ways=False)
+    cluster.run(until=50)
+    ax = plot.plot_roles(cluster.trace, nodes=list(order))
+    (line,) = artists(ax, "cut-line")[0].get_segments()
+    assert line.tolist() == [[0, gap], [50, gap]]
+    assert artists(ax, "cut-label")[0].get_position() == pytest.approx((0, gap), abs=0.1)
+
+
+def test_a_message_that_the_checker_never_delivers_is_labelled() -> None:
+    run = el.museum.run("bully-asks-lower").run
+    assert run is not None
+    assert texts_of(run.plot()).count("in flight") == 1
+
+
 def test_a_paused_receiver_handles_messages_later() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=2)
     leader = cluster.run_until_leader(agreed=True)

@@ -33,7 +33,10 @@ def assert_shows(ax: Any, cluster: el.Cluster) -> None:
         for entry in log:
             colour = TERMS[entry.term % len(TERMS)].lower()
             expected[f"log-{node}-{entry.index}"] = colour, colour if entry.committed else "#ffffff"
+        if known := sum(entry.committed for entry in log):
+            assert any(f"{known} known committed" in text.get_text() for text in ax.texts)
     assert expected
+    assert ax.get_legend() is None
     assert {k: (to_hex(p.get_ec()), to_hex(p.get_fc())) for k, p in cells(ax).items()} == expected
 
 

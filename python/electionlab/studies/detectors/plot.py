@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 # gets its own marker, so that curves can be told apart in greyscale.
 _STYLES = {
     "fixed": ("#000000", "o", "fixed timeout"),
-    "nfd_s": ("#0072B2", "s", "NFD-S"),
-    "nfd_e": ("#009E73", "^", "NFD-E"),
-    "phi": ("#D55E00", "D", "phi accrual"),
+    "nfd_s": (charts.COLOURS[0], "s", "NFD-S"),
+    "nfd_e": (charts.COLOURS[2], "^", "NFD-E"),
+    "phi": (charts.COLOURS[1], "D", "phi accrual"),
 }
 
 

@@ -15,17 +15,12 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter, PercentFormatter
 
-from electionlab.plot import sizes, style
+from electionlab.plot import charts, sizes, style
 from electionlab.plot.layout import TrueTypeFigure
 from electionlab.plot.sizes import Size
 
 if TYPE_CHECKING:
     from electionlab.studies.fig16 import Fig16, Published
-
-# These colours are the colour-blind-safe palette of Okabe and Ito (2008). Each curve also gets its
-# own marker, so that curves can be told apart in greyscale.
-_COLOURS = ("#000000", "#D55E00", "#0072B2", "#CC79A7", "#009E73", "#E69F00", "#56B4E9")
-_MARKS = ("o", "s", "^", "D", "v", "P", "X")
 
 
 @sizes.sized
@@ -108,7 +103,8 @@ def _draw_panel(
     for curve, number in styles.items():
         if curve not in result.downtime_ms:
             continue
-        colour, mark = _COLOURS[number % len(_COLOURS)], _MARKS[number % len(_MARKS)]
+        colour = charts.COLOURS[number % len(charts.COLOURS)]
+        mark = charts.MARKERS[number % len(charts.MARKERS)]
         times = np.sort(result.downtime_ms[curve])
         found = times[~np.isnan(times)]
         ax.step(
