@@ -55,8 +55,9 @@ def plot_logs(
     """Draws each member's log as a row of cells, with one colour per term.
 
     A cell is solid if its node knows that the entry is committed. A rounded cell is a membership
-    configuration. A grey band marks a snapshot. If the logs are too long, dots replace some
-    entries. Entries that look like their neighbours are replaced first.
+    configuration, written as ``{voters}+{learners}``, or ``{old}&{new}`` if it is joint. A grey
+    band marks a snapshot. If the logs are too long, dots replace some entries. Entries that look
+    like their neighbours are replaced first.
 
     Args:
         cluster: The cluster to draw. Use ``trace.replay()`` or ``run.cluster()`` to get one.
@@ -332,7 +333,8 @@ def draw_logs(ax: Axes, lanes: Lanes) -> bool:
             style.write(
                 ax, 1, -_MEDIUM_CELL / 2 - 10, note, transform=place, color=_NOTE_COLOUR, fontsize=7
             )
-    _draw_changes(ax, lanes, changes)
+    if any(at_ms > lanes.start_ms for _, at_ms, _ in changes):
+        _draw_changes(ax, lanes, changes)
     return True
 
 

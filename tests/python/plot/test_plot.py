@@ -387,7 +387,7 @@ def test_a_cut_and_its_label_lie_between_its_nodes(link: str, order: str, gap: f
     ax = plot.plot_roles(cluster.trace, nodes=list(order))
     (line,) = artists(ax, "cut-line")[0].get_segments()
     assert line.tolist() == [[0, gap], [50, gap]]
-    assert artists(ax, "cut-label")[0].get_position() == pytest.approx((0, gap), abs=0.1)
+    assert artists(ax, "cut-label")[0].xy == (0, gap)
 
 
 def test_a_message_that_the_checker_never_delivers_is_labelled() -> None:
