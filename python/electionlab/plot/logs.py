@@ -269,7 +269,7 @@ def _draw_row(
         )
         ax.add_artist(cell)
         y, size = (0.0, 7.0) if small else (0.2 * height, 0.26 * height)
-        look = {"color": ink, "fontsize": size, **text}
+        look: dict[str, Any] = {"color": ink, "fontsize": size, **text}
         style.write(ax, middle, y, f"{word} {entry.term}".strip(), **look)
         if not small:
             style.write(ax, middle, -0.8 * y, _entry_label(entry), weight="bold", **look)
