@@ -186,8 +186,8 @@ def crashed_holder(ttl_ms: int) -> el.Cluster:
     return cluster
 
 
-def frozen_holder(for_ms: int, at_ms: int = 125, fencing: str = "none") -> el.Cluster:
-    """The holder freezes, by default in the middle of its second job."""
+def paused_holder(for_ms: int, at_ms: int = 125, fencing: str = "none") -> el.Cluster:
+    """The holder pauses, by default in the middle of its second job."""
     cluster = holder(fencing)
     cluster.run(until=at_ms)
     cluster.pause(1, resume_after_ms=for_ms)
@@ -283,19 +283,19 @@ FIGURES = {
         "Nodes on the side of node 1", range(1, 5), 4, "{} of 5", old_leader, "answers"
     ),
     "lease": Figure("The lease lasts", range(100, 401, 50), 400, MS, crashed_holder, "gap"),
-    "pause": Figure("Node 1 freezes for", PAUSES_MS, 40, MS, frozen_holder, "writes"),
+    "pause": Figure("Node 1 pauses for", PAUSES_MS, 40, MS, paused_holder, "writes"),
     "moment": Figure(
-        "Node 1 freezes at", range(65, 216, 10), 85, MS, lambda ms: frozen_holder(400, ms), "writes"
+        "Node 1 pauses at", range(65, 216, 10), 85, MS, lambda ms: paused_holder(400, ms), "writes"
     ),
     "slow_write": Figure(
         "The last write of node 1 takes", range(10, 511, 20), 10, MS, slow_write, "writes"
     ),
     "fenced": Figure(
-        "Node 1 freezes for",
+        "Node 1 pauses for",
         PAUSES_MS,
         40,
         MS,
-        lambda ms: frozen_holder(ms, fencing="token"),
+        lambda ms: paused_holder(ms, fencing="token"),
         "writes",
     ),
 }

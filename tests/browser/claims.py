@@ -156,7 +156,7 @@ CLAIMS: dict[str, Callable[..., Any]] = {
     rf"^{WHO} crashes\.": lambda e, who: e.acted("crash", who),
     rf"^{WHO} restarts\. It remembers only what it had written to its disk\.":
         lambda e, who: e.acted("restart", who),
-    rf"^{WHO} freezes\. From outside, that looks like a crash\.": lambda e, w: e.acted("pause", w),
+    rf"^{WHO} pauses\. From outside, that looks like a crash\.": lambda e, w: e.acted("pause", w),
     rf"^{WHO} wakes up\. It does not know how long it slept\.": lambda e, w: e.acted("resume", w),
     r"The others do not know it yet\.": lambda e: e.live,
     r"No node is left\.": lambda e: not e.live,
@@ -272,7 +272,7 @@ def is_split(e: Event, needed: int, term: int) -> bool:
 
 def is_out(e: Event, node: int, how: str) -> bool:
     role = e.nodes[node].role
-    return role == {"has crashed": "down", "is frozen": "paused"}.get(how, role) != "leader"
+    return role == {"has crashed": "down", "is paused": "paused"}.get(how, role) != "leader"
 
 
 #: Each sentence of the standing line must match one of these in full.

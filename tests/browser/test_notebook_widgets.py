@@ -10,16 +10,16 @@ from playwright.sync_api import Locator, expect
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
 
-FREEZE = """
+PAUSE = """
 import electionlab as el
-def freeze(pause_ms=400, fencing="none"):
+def outcome(pause_ms=400, fencing="none"):
     lease, store = el.Lease(2, lease_ttl_ms=150), el.Resource(fencing=fencing)
     cluster = el.Cluster(lease, seed=18, initial_leader=1, resource=store)
     cluster.run(until=118)
     cluster.pause(1, resume_after_ms=pause_ms)
     cluster.run(until=800)
     return f"Stale writes after {pause_ms} ms: {cluster.resource['stale']}.", cluster
-el.classroom.sliders(freeze, pause_ms=range(20, 601, 20), fencing=["none", "token", "odd"])
+el.classroom.sliders(outcome, pause_ms=range(20, 601, 20), fencing=["none", "token", "odd"])
 """
 NOTICE = """
 def notice(first="ada"):
@@ -53,7 +53,7 @@ def drag(track: Locator, start: float, end: float) -> None:
 
 def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_path: Path) -> None:
     playground = "el.playground(el.Raft(3))"
-    notebook(tmp_path / "lesson.ipynb", FREEZE, NOTICE, SPLIT, playground)
+    notebook(tmp_path / "lesson.ipynb", PAUSE, NOTICE, SPLIT, playground)
     view = {"width": 1280, "height": 1000}
     with (
         jupyterlab(tmp_path) as address,

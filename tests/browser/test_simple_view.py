@@ -221,7 +221,7 @@ def test_a_slow_device_loses_no_action_and_raises_no_alert(
             first, *others = (f"[data-node='{n}']" for n in nodes)
             page.evaluate(CLICK_ALL, [first, ".el-menu button:enabled", ".el-less"])
             caption(page)
-            others.insert(chance.choice([1, 2]), chance.choice([".el-skip", ".el-freeze"]))
+            others.insert(chance.choice([1, 2]), chance.choice([".el-skip", ".el-pause-node"]))
             page.evaluate(CLICK_ALL, [*others, ".el-more"])
             page.wait_for_selector(".el-less")
             clicked.extend(nodes)
@@ -234,8 +234,8 @@ def test_a_slow_device_loses_no_action_and_raises_no_alert(
                 buttons = [f"[aria-label^='Chapter {n}']" for n in chapters]
                 page.evaluate(CLICK_ALL, buttons)
                 page.wait_for_function("(n) => location.hash[1] == n", arg=chapters[-1])
-                page.evaluate(CLICK_ALL, [".el-freeze", "[data-node='2']"])
-                expect_role(page, 2, "frozen")
+                page.evaluate(CLICK_ALL, [".el-pause-node", "[data-node='2']"])
+                expect_role(page, 2, "paused")
                 wait_until(lambda: kept() == [2], "the address has the action")
         assert not page.locator(".el-notice").all_inner_texts()
         assert not watched.errors

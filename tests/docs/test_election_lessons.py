@@ -117,10 +117,10 @@ def test_the_recipe_needs_no_majority_but_both_of_its_precautions() -> None:
 
 def test_tokens_stop_stale_writes_and_a_drift_bound_stops_overlaps() -> None:
     book = variables_of(7)
-    assert book.frozen(400).leader == 2
-    assert [book.frozen(400, ms).resource["stale"] for ms in (150, 450)] == [1, 0]
+    assert book.paused(400).leader == 2
+    assert [book.paused(400, ms).resource["stale"] for ms in (150, 450)] == [1, 0]
     for lease_ms in range(100, 451, 50):
-        stale = [book.frozen(640, lease_ms, how).resource["stale"] for how in ("none", "token")]
+        stale = [book.paused(640, lease_ms, how).resource["stale"] for how in ("none", "token")]
         assert stale == [1, 0]
     runs = [book.cluster, book.cut_off(book.ahead), book.cut_off(book.slow), book.careful]
     assert [run.metrics["split_brain_ms"] > 0 for run in runs] == [False, False, True, False]

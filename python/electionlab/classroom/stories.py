@@ -404,7 +404,7 @@ def lease() -> Story:
     sentences = [
         ("Node 1 holds a lease: it may lead until its blue ring runs out.", 4),
         ("The lease has a number, token 1. Each write to the resource carries it.", write["step"]),
-        ("Node 1 freezes just before a write, so it cannot renew its lease.", pause["step"]),
+        ("Node 1 pauses just before a write, so it cannot renew its lease.", pause["step"]),
         ("The lease has run out, so the manager may give it to another node.", expiry["step"]),
         (f"Node {node} gets the lease, with token 2, so it leads.", successor["step"]),
         (

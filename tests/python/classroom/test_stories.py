@@ -49,7 +49,7 @@ def timer_ran_out(moment: Moment, node: str, timer: str) -> bool:
 CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"^(Two|Three|Four|Five) (?:computers|nodes)", lambda m, n: m[0].protocol.nodes >= COUNTS[n]),
     (r"[Nn]ode (\d) (?:still )?(?:crashes)", lambda m, n: role(m[0], n) == "down" != role(m[1], n)),
-    (r"Node (\d) freezes", lambda m, n: role(m[0], n) == "paused" != role(m[1], n)),
+    (r"Node (\d) pauses", lambda m, n: role(m[0], n) == "paused" != role(m[1], n)),
     (
         r"Node (\d) wakes up",
         lambda m, n: any(

@@ -149,7 +149,7 @@ function drawLanes(svg, run, width) {
             text: texts.find((text) => 6.6 * text.length + 8 < x(to) - x(from)) }));
     const member = (n) => run.periods(n, (node) => `${node.role} ${node.epoch}`).map((period) => {
         const { role, epoch } = period.node, term = about.epoch_word === "term" && `term ${epoch}`;
-        const texts = { down: ["crashed"], paused: ["frozen"],
+        const texts = { down: ["crashed"], paused: ["paused"],
             leader: term ? [`leads ${term}`, "leads"] : ["leads"],
             candidate: term ? [`candidate in ${term}`, term] : ["candidate"] }[role];
         return texts && bar(n, period, role, ...texts);

@@ -348,7 +348,7 @@ function tellAction(run, { node, action, fields }) {
         crash: () => `crashes. ${afterCrash(run, node)}`.trim(),
         restart: () => `restarts. ${fields.lose_disk ? "It has lost its disk"
             : "It remembers only what it had written to its disk"}.`,
-        pause: () => "freezes. From outside, that looks like a crash.",
+        pause: () => "pauses. From outside, that looks like a crash.",
         resume: () => "wakes up. It does not know how long it slept.",
     };
     return sentences[action] && `${capital(run.who(node))} ${sentences[action]()}`;

@@ -130,7 +130,7 @@ class SimpleView {
         const { target, key } = event;
         if (target.matches("input, select, .el-cells-table")) return;
         if (event.ctrlKey || event.metaKey || event.altKey) return;
-        if (key === "Escape" && (this.side || this.freezing)) return this.choose(null);
+        if (key === "Escape" && (this.side || this.pausing)) return this.choose(null);
         if (key === " " && target.matches("button, [role=button]")) return;
         const does = { ArrowLeft: () => this.sentence(-1), ArrowRight: () => this.sentence(1),
             n: () => this.next(),
@@ -148,7 +148,7 @@ class SimpleView {
     }
 
     async loadChapter(chapter, moment) {
-        this.ready = this.freezing = false;
+        this.ready = this.pausing = false;
         this.chapter = (chapter + this.chapters.length) % this.chapters.length;
         this.frame.chapter = this.chapter;
         if (moment === undefined) this.source.restart?.();
@@ -231,7 +231,7 @@ class SimpleView {
     }
 
     play(on) {
-        if (on && (this.side || this.freezing)) this.choose(null);
+        if (on && (this.side || this.pausing)) this.choose(null);
         this.playing = on;
         this.stopAt = Infinity;
         put(this.playButton, { title: on ? "Pause (space)" : "Play (space)",
@@ -325,7 +325,7 @@ class SimpleView {
     // The action that a click applies to a node with this role.
     actionOn(role) {
         return { down: "restart", absent: "restart", paused: "resume" }[role] ??
-            (this.freezing ? "pause" : "crash");
+            (this.pausing ? "pause" : "crash");
     }
 
     toggleCrash(node) {
@@ -339,8 +339,8 @@ class SimpleView {
             action: this.actionOn(this.animation.nodeAt(node, this.t).role) }));
     }
 
-    beginFreeze() {
-        this.freezing = true;
+    beginPause() {
+        this.pausing = true;
         this.play(false);
     }
 
@@ -357,7 +357,7 @@ class SimpleView {
 
     choose(side) {
         this.side = side;
-        this.freezing = false;
+        this.pausing = false;
         this.root.classList.toggle("el-choosing", Boolean(side));
         for (const { n, halo } of this.ring.nodes) {
             if (side) halo.setAttribute("aria-pressed", side.has(n));
@@ -439,8 +439,9 @@ class SimpleView {
         showStanding(this.standing, animation.stateAt(t), this.about);
         const sentence = this.side
             ? "The marked nodes will be cut off from the others. Click a node to change sides."
-            : this.freezing ? "Click a node to freeze it. Another click wakes it up."
-            : t < told?.until ? told.text : "";
+            : this.pausing
+                ? "Click a node to pause it while the others go on. Another click resumes it."
+                : t < told?.until ? told.text : "";
         if (this.caption.textContent !== sentence) this.caption.textContent = sentence;
     }
 
@@ -474,9 +475,9 @@ class SimpleView {
     }
 
     renderHint(isSplit) {
-        const { source, side, undone, freezing } = this, replaces = undone.at(-1)?.replaces;
+        const { source, side, undone, pausing } = this, replaces = undone.at(-1)?.replaces;
         const hint = String([source.readOnly, source.ruledOut,
-            undone.length > 0, isSplit, Boolean(side), freezing, replaces]);
+            undone.length > 0, isSplit, Boolean(side), pausing, replaces]);
         if (this.hinted === hint) return;
         this.hinted = hint;
         const link = (name, text, onclick) =>
@@ -484,13 +485,13 @@ class SimpleView {
         const focused = this.hint.contains(document.activeElement);
         if (source.readOnly) {
             clear(this.hint, `This page is a replay, because ${source.whyReplay}.`);
-        } else if (side || freezing) {
+        } else if (side || pausing) {
             clear(this.hint, link("cancel", "Cancel", () => this.choose(null)));
         } else {
             clear(this.hint,
                 this.suggests("crash") && make("span", { text: "Click a node to crash it." }),
-                this.suggests("pause") &&
-                    link("freeze", "Freeze a node", () => this.enqueue(() => this.beginFreeze())),
+                this.suggests("pause") && link("pause-node", "Pause a node",
+                    () => this.enqueue(() => this.beginPause())),
                 isSplit ? link("heal", "Heal the network", () => this.act({ action: "heal" }))
                     : this.about.actors > 1 && this.suggests("partition") &&
                     link("split", "Split the network", () => this.enqueue(() => this.beginSplit())),

@@ -5,9 +5,8 @@
 
 // A longer name is shortened inside a node.
 const NAME_LENGTH = 7;
-const STATUS = { down: "crashed", absent: "not started", paused: "frozen", leader: "leader",
+const STATUS = { down: "crashed", absent: "not started", paused: "paused", leader: "leader",
     candidate: "candidate" };
-const VERBS = { crash: "crash it", restart: "restart it", pause: "freeze it", resume: "wake it" };
 const BADGES = { down: CRASH_MARK, paused: "M22-31v14m9-14v14" };
 const MAX_SEATS = 15, MAX_RING_LABELS = 40;
 
@@ -171,7 +170,7 @@ class SimpleRing {
     drawNode(parts, place, reads, t, s) {
         const { about, animation } = this.view, { n, box } = parts, state = animation.nodeAt(n, t);
         const { role, node, tally, membership } = state, { values = [] } = node;
-        const verb = VERBS[this.view.actionOn?.(role)] ?? "";
+        const verb = this.view.actionOn ? `${this.view.actionOn(role)} it` : "";
         const lines = box ? values.map(({ name, text }) => [name, text])
             : this.wordsOf(state, reads.find((read) => read.node === n));
         const epoch = box || role === "down" || !this.layout.hasWords ? ""

@@ -78,10 +78,10 @@ class Standing {
             if (!this.reached(service, running).length) return `No node can reach the ${kind}.`;
             if (!leader) return `The ${kind} names no leader.`;
             return `The ${kind} names node ${about.name(leader)}, which ` + ({ down: "has crashed.",
-                paused: "is frozen." }[nodes[leader].role] ?? "does not act as leader.");
+                paused: "is paused." }[nodes[leader].role] ?? "does not act as leader.");
         }
-        const candidates = this.having("candidate"), frozen = this.having("paused");
-        if (about.seed && !pending.length && !frozen.length) {
+        const candidates = this.having("candidate"), paused = this.having("paused");
+        if (about.seed && !pending.length && !paused.length) {
             return "No timer is running, and no message is in flight.";
         }
         const split = this.splitTerm(candidates);
@@ -91,7 +91,7 @@ class Standing {
         }
         const { leader } = running.map((n) => nodes[n]).find((node) => node.leader) ?? {};
         if (!leader) return "No node is running for election yet.";
-        return `${this.named([leader])} ${{ down: "has crashed", paused: "is frozen" }[
+        return `${this.named([leader])} ${{ down: "has crashed", paused: "is paused" }[
             nodes[leader].role] ?? "does not act as leader"}, but it has followers.`;
     }
 
