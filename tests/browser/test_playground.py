@@ -85,7 +85,12 @@ def test_a_narrow_timeout_range_explodes_the_downtime_and_a_link_restores_one_su
         summary = finished(page)
         assert "so far" in page.evaluate("said[0]")  # slow settings fill in gradually
         assert median_ms(summary) > 50 * usual
-        sweep = el.sweep(el.Raft(5, election_timeout_ms=(150, 151)), trials=1000, seed=7)
+        sweep = el.sweep(
+            el.Raft(5, election_timeout_ms=(150, 151)),
+            trials=1000,
+            seed=7,
+            common_random_numbers=True,
+        )
         unfinished = sweep.column("censored").sum()
         assert unfinished > 0
         assert f"{unfinished} had not finished" in summary

@@ -35,7 +35,9 @@ def leaders(cluster: el.Cluster) -> dict[Any, int]:
 
 def downtime(figure: str, value: tuple[int, int]) -> tuple[float, float]:
     """The median downtime in ms, and the share of the crashes after which a vote splits."""
-    sweep = el.sweep(**FIGURES[figure].make(value).cluster(), seed=articles.SEED)
+    sweep = el.sweep(
+        **FIGURES[figure].make(value).cluster(), seed=articles.SEED, common_random_numbers=True
+    )
     splits = np.mean(sweep.column("split_votes") > 0)
     return float(np.median(sweep.column("agreed_ms"))), float(splits)
 
@@ -90,7 +92,11 @@ def test_longer_delays_bring_the_split_votes_back() -> None:
 
 
 def test_with_a_good_range_most_of_the_downtime_is_the_wait_for_the_first_timeout() -> None:
-    sweep = el.sweep(**FIGURES["width"].make((150, 200)).cluster(), seed=articles.SEED)
+    sweep = el.sweep(
+        **FIGURES["width"].make((150, 200)).cluster(),
+        seed=articles.SEED,
+        common_random_numbers=True,
+    )
     assert np.mean(sweep.column("detection_ms")) > 0.5 * np.mean(sweep.column("agreed_ms"))
 
 

@@ -76,8 +76,9 @@ def playground(
     """Returns a notebook widget in which you change a cluster with sliders, and watch it run.
 
     The run on screen is that of ``el.Cluster`` with the same settings and seed. "Run 1,000
-    elections" draws the ``agreed_ms`` that ``el.sweep`` gives with them. The engine runs in the
-    browser, so the widget needs one of the built-in protocols.
+    elections" draws the ``agreed_ms`` that ``el.sweep`` gives with them and with
+    ``common_random_numbers=True``. The engine runs in the browser, so the widget needs one of
+    the built-in protocols.
 
     Args:
         protocol: The protocol to start with, with its options. The default is ``el.Raft(5)``.

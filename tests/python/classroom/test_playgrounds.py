@@ -35,7 +35,9 @@ def test_every_offered_bug_does_harm_in_the_default_elections(name: str) -> None
     def harmed(mutations: list[str]) -> bool:
         # An unfinished trial is expensive, and most of the ring's trials are unfinished.
         trials = 5 if cls.name == "ring" else 200
-        sweep = el.sweep(cls(5).replace(mutations=mutations), trials=trials, seed=7)
+        sweep = el.sweep(
+            cls(5).replace(mutations=mutations), trials=trials, seed=7, common_random_numbers=True
+        )
         return bool(sweep.column("violated").any() or sweep.column("censored").any())
 
     assert harmed([exhibit.flag])

@@ -256,7 +256,7 @@ class Playground {
 
     // Returns the source of one of the histogram's trials, which opens at the crash.
     async sourceOfTrial(trial) {
-        const definition = this.definition(), seed = seedOfPoint(this.settings.seed, definition);
+        const definition = this.definition(), { seed } = this.settings;
         const { experiment: { moments: [fault], horizon_ms: horizon }, config } = definition;
         const row = await this.runner.ask({ ...definition, do: "trials", first: trial, count: 1,
             config: { ...config, seed }, measures: MEASURES });
@@ -340,7 +340,7 @@ class Playground {
         this.code.textContent = [
             "import electionlab as el", `protocol = ${protocol}`,
             `network = el.Network(${keywords(link).join(", ")})`,
-            this.histogram && `sweep = el.sweep(${shared})`,
+            this.histogram && `sweep = el.sweep(${shared}, common_random_numbers=True)`,
             `cluster = ${this.showsExample ? `el.museum.run("${this.bug.run}").run.cluster()`
                 : this.trial === null ? `el.Cluster(${shared})`
                     : `sweep.cluster(trial=${this.trial})`}`,
