@@ -25,8 +25,8 @@ ENDS = {
     "same_timeout": ("Nobody leads. Six elections", "Nobody leads. Two elections"),
     "head_start": ("Nobody leads", "Node 3 leads. It took one election, .* downtime was 140"),
     "draws": ("Node 2 leads", "Node 3 leads"),
-    "width": ("median (over )?[0-9.]+.s,", "median 235.ms"),
-    "delay": ("median 143.ms", "median 1.s"),
+    "width": ("median (over )?[0-9.]+.s,", "median 231.ms"),
+    "delay": ("median 143.ms", "median 989.ms"),
     "too_short": ("changes 10 times", "Node 1 keeps leading"),
     "silence": ("One leader", "Two leaders. Nodes 4 and 5"),
     "votes": ("Two leaders", "Nobody leads. .* than three votes"),
@@ -40,6 +40,14 @@ ENDS = {
     "slow_write": ("No harm done", "corrupted"),
     "fenced": ("nobody else writes", "refuses token 1"),
 }
+COVERED_BY_STALE_WORDS = """(figure) => {
+    const a = figure.querySelector(".el-stale-words")?.getBBox();
+    return [...figure.querySelectorAll(".el-write > *, .el-period rect")].filter((mark) => {
+        const b = mark.getBBox();
+        return a && a.x < b.x + b.width && b.x < a.x + a.width &&
+            a.y < b.y + b.height && b.y < a.y + a.height;
+    }).map((mark) => mark.outerHTML);
+}"""
 
 
 def move(figure: Locator, position: int) -> None:
@@ -68,6 +76,10 @@ def test_every_figure_follows_its_control(name: str, browser: Any, tmp_path: Pat
                 expect(figure.locator(".el-outcome, .el-summary")).to_contain_text(re.compile(text))
                 heights.add(figure.evaluate("figure => figure.offsetHeight"))
                 assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"]
+                assert figure.evaluate(COVERED_BY_STALE_WORDS) == []
+                if text == "corrupted":
+                    expect(figure.locator(".el-stale-words")).to_be_visible()
+                    expect(figure.locator(".el-node .el-bad")).to_contain_text("1 accepted")
             assert len(heights) == 1, f"the control of {key} moves under the finger"
         assert serious_findings(page) == []
 
@@ -90,7 +102,7 @@ def test_a_bar_and_the_links_open_the_playground(browser: Any, tmp_path: Path) -
         figure = page.locator("#delay")
         figure.scroll_into_view_if_needed()
         move(figure, 1)
-        expect(figure).to_contain_text("median 149")
+        expect(figure).to_contain_text("median 150")
         bar = figure.locator("[aria-busy=false] .el-bin[data-count='1']").last
         downtime = str(bar.get_attribute("aria-label")).partition(": ")[2]
         with watched.context.expect_page() as opened:

@@ -178,8 +178,8 @@ function drawLanes(svg, run, width) {
         const q = { x: x(row.time_ns / 1e6), y: y(row.node) };
         return draw("path", { class: `el-lane-arrow el-lane-${row.kind}`, d: linkPath(p, q, 7) });
     });
-    const lastStale = run.writes.findLast((write) => write.isStale);
-    // Where the tokens of one writer would overlap, only a stale write shows its own.
+    const stale = run.writes.filter((write) => write.isStale);
+    // Where the tokens of one writer would overlap, the writes are dots.
     const isCrowded = run.writes.filter((write, i) => run.writes[i + 1]?.from === write.from &&
         x(run.writes[i + 1].at) - x(write.at) < 16).length > 2;
     const writes = [...run.writes].sort((a, b) => a.isStale - b.isStale).map((write) => {
@@ -187,18 +187,26 @@ function drawLanes(svg, run, width) {
         const way = Math.sign(y(to) - y(from)), edge = y(from) + way * (half + 3);
         const cy = y(to) - 7 * way; // two writes that arrive together both stay visible
         const look = !accepted ? "el-refused" : isStale ? "el-stale" : "";
-        const isDot = isCrowded && !look, hasRoom = x(at) + 170 < width;
+        const next = stale[stale.indexOf(write) + 1];
+        const isDot = isStale ? next && x(next.at) - x(at) < 18 : isCrowded;
         return draw("g", { class: `el-write ${look}` },
             draw("path", { class: "el-job", d: `M${x(begun)} ${edge}H${x(sent)}` }),
             draw("path", { d: `M${x(sent)} ${edge}L${x(at)} ${cy}` }),
             draw("circle", { cx: x(at), cy, r: isDot ? 3.5 : 8.5 }),
             isDot ? null : draw("text", { x: x(at), y: cy + 4, text: token }),
-            write !== lastStale ? null : draw("text", { class: "el-stale-words",
-                x: Math.max(x(at) + (hasRoom ? 96 : -90), 76), y: cy - 3 * way + 4,
-                text: `stale write ${accepted ? "accepted" : "refused"}` }),
-            accepted ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
+            accepted || isDot ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
                 class: "el-refusal" }));
     });
+    // The words go above the first writer's lane, because no write passes there.
+    const harmful = stale.filter((write) => write.accepted), named = harmful[0] ? harmful : stale;
+    if (named.length) {
+        const { at, accepted } = named.at(-1);
+        const text = `stale write${named.length > 1 ? "s" : ""} ` +
+            (accepted ? "accepted" : "refused");
+        const reach = widthOf(text, 13) / 2 + 4;
+        writes.push(draw("text", { text, class: "el-stale-words",
+            x: clip(x(at), reach, width - reach), y: y(resource) - 1.5 * high + 5 }));
+    }
     // Only a few lanes leave room for the votes.
     const votes = run.rows.filter((row) => order.length <= 3 && row.kind === "deliver" &&
         row.message_kind === "VoteReply").map(({ node, peer, sign, other_ns: ns }) =>

@@ -7,8 +7,9 @@ const fieldName = (path) =>
 
 // The values that a node's protocol declares. The ring counts votes out of all voters, so the count
 // here says that it is out of those that are needed.
-const valuesOf = ({ values = [], votes }) => values.map(({ name, text }) => `${name} ${text}` +
-    (votes && text === `${votes.count} of ${votes.needed}` ? " needed" : "")).join(" · ");
+const valuesOf = (node) => shownValues(node).map(({ name, text }) => `${name} ${text}` +
+    (node.votes && text === `${node.votes.count} of ${node.votes.needed}` ? " needed" : ""))
+    .join(" · ");
 
 // Such as "VoteReply(term 2, granted true)".
 const contentOf = ({ message_kind: kind, fields }) =>

@@ -4,6 +4,7 @@ const NODE = { body: 32, votes: 37, timer: 39, outer: 46, reach: 50 };
 const WORDS = { font: 14, line: 1.2, widest: 132 };
 const MAX_WITH_WORDS = 15; // at more nodes, words would be too small to read
 const RADIUS = 145, DRIFT = 9; // the sides of a partition drift apart by twice DRIFT
+const MARGIN = DRIFT + 5; // words drift further than their node, and they have an outline
 
 const apart = (a, b) => Math.abs(a.x - b.x) >= a.rx + b.rx || Math.abs(a.y - b.y) >= a.ry + b.ry;
 const between = (p, q, share) => ({ x: p.x + share * (q.x - p.x), y: p.y + share * (q.y - p.y) });
@@ -84,8 +85,8 @@ class Layout {
         });
         // A few nodes are not blown up to fill the picture.
         const [[x, width], [y, height]] = [["x", "rx"], ["y", "ry"]].map(([at, half]) => {
-            const low = Math.min(...all.map((b) => b[at] - b[half])) - DRIFT;
-            const high = Math.max(...all.map((b) => b[at] + b[half])) + DRIFT;
+            const low = Math.min(...all.map((b) => b[at] - b[half])) - MARGIN;
+            const high = Math.max(...all.map((b) => b[at] + b[half])) + MARGIN;
             const size = Math.max(high - low, 380);
             return [(low + high - size) / 2, size];
         });

@@ -3,7 +3,7 @@
 // The symbol of each sign that a protocol can give a message. It repeats the meaning of the colour.
 const SIGNS = {
     beat: { r: 5 }, ack: { r: 2.6 },
-    ask: { r: 10, mark: "M-3-2.5a3 3 0 1 1 4.2 2.8q-1.2.5-1.2 1.4M0 5.2v.1" },
+    ask: { r: 10, mark: "M-5.5-3.8h11v7.6h-11zl5.5 4.6 5.5-4.6" }, // an envelope
     entries: { r: 10, isSquare: true, mark: "M-5 0h10M0-5v10" },
     yes: { r: 11, mark: "M-5 0l3.5 4 6.5-7.5" },
     no: { r: 10, isSquare: true, mark: "M-5.5 0h11" }, // a cross would look like a crash
@@ -67,6 +67,14 @@ const runsOut = (value) => value.total_ms > 0;
 const drawValue = (name, text, attributes) => draw("text", attributes,
     name ? draw("tspan", { class: "el-of", text: `${name} ` }) : null, text);
 
+// The values that a node declares. A resource cannot know that a write was stale and counts it as
+// "ok", so the simulation's count of stale writes takes that place.
+function shownValues({ values = [], disk }) {
+    const stale = disk?.resource?.stale;
+    return values.map((value) => (stale && value.name === "writes"
+        ? { name: "stale writes", text: `${stale} accepted`, look: "el-bad" } : value));
+}
+
 // The box of a service or a resource, with the values that it declares. (0, 0) is the middle of
 // the lower edge.
 class ServiceBox {
@@ -111,11 +119,11 @@ class ServiceBox {
         clear(this.content, draw("text", { class: "el-label", y: y - 9, text: title,
             "font-size": fitting(title, space, 14) }));
         for (const value of values) {
-            const { name, text, items } = value;
+            const { name, text, items, look } = value;
             if (items) this.fillQueue(value, y);
             else {
-                this.content.append(drawValue(`${name}:`, text,
-                    { y: y + 12, "font-size": fitting(`${name}: ${text}`, 1.08 * space, 14) }));
+                this.content.append(drawValue(`${name}:`, text, { class: look, y: y + 12,
+                    "font-size": fitting(`${name}: ${text}`, 1.08 * space, 14) }));
                 if (runsOut(value)) this.addBar(value, -space / 2, y + 20, space);
             }
             y += ServiceBox.heightOf([value]) - ServiceBox.heightOf([]);

@@ -9,6 +9,7 @@ const STATUS = { down: "crashed", absent: "not started", paused: "paused", leade
     candidate: "candidate" };
 const BADGES = { down: CRASH_MARK, paused: "M22-31v14m9-14v14" };
 const MAX_SEATS = 15, MAX_RING_LABELS = 40;
+const countsVotes = ({ name }) => /(votes|promises)$/.test(name);
 
 class SimpleRing {
     // `view` owns the animation and handles clicks on nodes.
@@ -98,7 +99,9 @@ class SimpleRing {
                     space.heights[n] = Math.max(space.heights[n] ?? 0, ServiceBox.heightOf(values));
                     return;
                 }
-                const lines = Math.max(values.length + 1, about.quorum ? 2 : 1);
+                // A tally takes a second line, unless it replaces one of the values.
+                const status = nodes[n].votes && !values.some(countsVotes) ? 2 : 1;
+                const lines = Math.max(values.length + status, about.quorum ? 2 : 1);
                 space.lines = Math.max(space.lines, lines + Math.sign(animation.reads.length));
                 space.width = Math.max(space.width, ...values.map(({ name, text }) =>
                     0.96 * widthOf(`${name} ${text}`, WORDS.font)));
@@ -144,7 +147,7 @@ class SimpleRing {
     // Returns the lines beside a member, each as [name, text, class].
     wordsOf({ role, node, tally, membership }, read) {
         const values = this.valuesBeside(node);
-        const counted = node.votes && values.find(({ name }) => /(votes|promises)$/.test(name));
+        const counted = node.votes && values.find(countsVotes);
         const share = tally && `${tally.yes} of ${tally.voters}`;
         const votesText = `${share} ${counted?.name ?? "votes"}`;
         const lines = [], status = STATUS[role] ?? (membership === "voter" ? "" : membership);
@@ -169,7 +172,7 @@ class SimpleRing {
 
     drawNode(parts, place, reads, t, s) {
         const { about, animation } = this.view, { n, box } = parts, state = animation.nodeAt(n, t);
-        const { role, node, tally, membership } = state, { values = [] } = node;
+        const { role, node, tally, membership } = state, values = shownValues(node);
         const verb = this.view.actionOn ? `${this.view.actionOn(role)} it` : "";
         const lines = box ? values.map(({ name, text }) => [name, text])
             : this.wordsOf(state, reads.find((read) => read.node === n));
