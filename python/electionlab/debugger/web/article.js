@@ -139,7 +139,9 @@ function drawLanes(svg, run, width) {
     const left = 8 + 7 * Math.max(...order.map((n) => nameOf(n).length));
     const hasArrows = run.arrowKinds.length > 0;
     const high = resource || hasArrows ? 41 : clip(132 / order.length, 14, 40);
-    const half = Math.min(high / 2 - 1.5, 10), base = high * order.length + 2;
+    const half = Math.min(high / 2 - 1.5, 10);
+    const stale = run.writes.filter((write) => write.isStale);
+    const base = high * order.length + (stale.some(({ from }) => from === order.at(-1)) ? 12 : 2);
     const x = (t) => left + ((width - left) * t) / run.end;
     const y = (n) => high * (order.indexOf(n) + 0.5);
     const bar = (n, { from, to }, look, ...texts) => draw("g", { class: `el-period el-${look}` },
@@ -178,7 +180,6 @@ function drawLanes(svg, run, width) {
         const q = { x: x(row.time_ns / 1e6), y: y(row.node) };
         return draw("path", { class: `el-lane-arrow el-lane-${row.kind}`, d: linkPath(p, q, 7) });
     });
-    const stale = run.writes.filter((write) => write.isStale);
     // Where the tokens of one writer would overlap, the writes are dots.
     const isCrowded = run.writes.filter((write, i) => run.writes[i + 1]?.from === write.from &&
         x(run.writes[i + 1].at) - x(write.at) < 16).length > 2;
@@ -197,15 +198,15 @@ function drawLanes(svg, run, width) {
             accepted || isDot ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
                 class: "el-refusal" }));
     });
-    // The words go above the first writer's lane, because no write passes there.
+    // The words go beside the writer's lane, on the side that its writes do not cross.
     const harmful = stale.filter((write) => write.accepted), named = harmful[0] ? harmful : stale;
     if (named.length) {
-        const { at, accepted } = named.at(-1);
+        const { from, to, at, accepted } = named.at(-1), away = Math.sign(y(from) - y(to));
         const text = `stale write${named.length > 1 ? "s" : ""} ` +
             (accepted ? "accepted" : "refused");
         const reach = widthOf(text, 13) / 2 + 4;
         writes.push(draw("text", { text, class: "el-stale-words",
-            x: clip(x(at), reach, width - reach), y: y(resource) - 1.5 * high + 5 }));
+            x: clip(x(at), reach, width - reach), y: y(from) + (away * high) / 2 + 5 }));
     }
     // Only a few lanes leave room for the votes.
     const votes = run.rows.filter((row) => order.length <= 3 && row.kind === "deliver" &&
