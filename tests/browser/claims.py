@@ -198,7 +198,7 @@ CLAIMS: dict[str, Callable[..., Any]] = {
         lambda e, x, k, n: e.campaigns(x) and len(e.members) == n
         and len({(x, y) for y in e.live} - e.cuts) == k < e.majority,
     r"It needs (\w+) votes\.": lambda e, k: k == e.majority,
-    r"^Each node has one vote per term\. Node (\d) still has its vote, so it says yes\.":
+    r"^Each node has one vote per term\. Node (\d) had not voted yet, so it says yes\.":
         lambda e, n: e.answers(n, True) and not e.voted(n, e.nodes[n].epoch),
     r"^Node (\d) has already voted in term (\d+), but it says yes to node (\d) too\.":
         lambda e, n, t, to: e.answers(n, True)[0]["peer"] == to and e.voted(n, t) - {to},
@@ -270,7 +270,16 @@ def is_split(e: Event, needed: int, term: int) -> bool:
     return len(rivals) > 1 and best + free < needed == e.majority
 
 
+def queue(e: Event) -> list[int]:
+    """The owners of the service's znodes or keys, oldest first."""
+    nodes = el.debugger.Session(e.cluster.fork()).answer({"do": "state"})["snapshot"]["nodes"]
+    values = nodes[str(len(e.members) + 1)].get("values", [])
+    return [item["node"] for value in values for item in value.get("items", [])]
+
+
 def is_out(e: Event, node: int, how: str) -> bool:
+    if how == "is cut off":
+        return (node, len(e.members) + 1) in e.cuts
     role = e.nodes[node].role
     return role == {"has crashed": "down", "is paused": "paused"}.get(how, role) != "leader"
 
@@ -283,8 +292,10 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"(.*) lead at the same time": lambda e, who: names(e, who, e.leaders),
     r"(.*) lead the same term":
         lambda e, who: names(e, who, e.leaders) and len({e.nodes[n].epoch for n in e.leaders}) == 1,
-    r"(.*) lead terms (.*)": lambda e, who, terms: names(e, who, e.leaders)
-        and e.ids(terms) == [e.nodes[n].epoch for n in e.leaders],
+    r"(Node \d leads term .*)": lambda e, text: re.findall(r"(\d) leads term (\d+)", text)
+        == [(str(n), str(e.nodes[n].epoch)) for n in e.leaders],
+    r"It does not know yet that term (\d+) has begun":
+        lambda e, t: e.nodes[e.leaders[0]].epoch < t == max(e.nodes[n].epoch for n in e.running),
     r"It reaches only (\d) of (\d) nodes, but a majority is (\d)":
         lambda e, k, n, m: e.reach(e.leaders[0]) == k < m == e.majority and n == len(e.members),
     r"Only (\d) of (\d) nodes (?:is|are) running, but a majority is (\d)":
@@ -295,14 +306,18 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"No node is running": lambda e: not e.running,
     r"The (.*) is not running": lambda e, who: e.nodes[e.ids(who)[0]].role in ("down", "paused"),
     r"No node can reach the (.*)": lambda e, who: not e.reach(e.ids(who)[0]),
-    r"The (.*) names no leader": lambda e, who: not e.nodes[e.ids(who)[0]].leader,
+    r"The (.*) names no leader": lambda e, who: not (e.nodes[e.ids(who)[0]].leader or queue(e)),
+    r"Node (\d) is first in the queue, but it (.*)":
+        lambda e, n, how: queue(e)[0] == n and is_out(e, n, how),
     r"The (.*) names node (\d), which (.*)":
         lambda e, who, n, how: e.nodes[e.ids(who)[0]].leader == n and is_out(e, n, how),
     r"No timer is running, and no message is in flight": lambda e: not e.cluster.pending,
     r"The vote is split, so nobody can get (\d) votes in term (\d+)": is_split,
     r"(.*) (?:is|are) running for election": lambda e, who: names(e, who, e.candidates),
+    r"(.*) (?:is|are) running for election in term (\d+)":
+        lambda e, who, t: names(e, who, [n for n in e.candidates if e.nodes[n].epoch >= t]),
     r"No node is running for election yet": lambda e: not e.candidates,
-    r"Node (\d) (.*), but it has followers":
+    r"Node (\d) (.*), but not every node has noticed":
         lambda e, n, how: is_out(e, n, how) and any(e.nodes[k].leader == n for k in e.running),
     r"(?:A|(\d+)) stale writes? (?:was|were) accepted":
         lambda e, k: e.nodes[len(e.nodes)].disk["resource"]["stale"] == (k or 1),

@@ -189,6 +189,18 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen:
         assert not watched.errors
 
 
+def test_undo_survives_a_look_at_the_full_view(browser: Any, stories: Path) -> None:
+    with Watched(browser) as watched:
+        page = watched.page
+        page.goto(f"{stories.as_uri()}#3@300")
+        for target in ("[data-node='1']", ".el-more", ".el-less"):
+            page.click(target)
+        expect_role(page, 1, "crashed")
+        page.click(".el-undo")
+        expect_role(page, 1, "follower")
+        assert not watched.errors
+
+
 #: Runs the timers of a page very often, so that they meet every state in which it is loading.
 EAGER_TIMERS = "{ const every = setInterval; window.setInterval = (task) => every(task, 40); }"
 #: Clicks without leaving the page any time in between.

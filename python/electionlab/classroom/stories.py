@@ -177,7 +177,7 @@ def raft() -> Story:
             first["step"],
         ),
         (
-            f"Each node has one vote per term. Node {voter['node']} still has its vote, "
+            f"Each node has one vote per term. Node {voter['node']} had not voted yet, "
             "so it says yes.",
             voter["step"],
         ),

@@ -84,7 +84,7 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
         lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes.values()),
     ),
     (
-        r"Node (\d) still has its vote, so it says yes",
+        r"Node (\d) had not voted yet, so it says yes",
         lambda m, n: any(f["granted"] for f in in_flight(m[0], "VoteReply", n)),
     ),
     (

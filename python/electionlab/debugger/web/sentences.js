@@ -186,7 +186,7 @@ function raft(run) {
             }
             if (was.epoch === term && was.voted_for) return null;
             return run.once("yes", `Each node has one vote per term. Node ${run.name(node)} ` +
-                "still has its vote, so it says yes.");
+                "had not voted yet, so it says yes.");
         },
         refuses_vote_already_voted({ node, fields }) {
             const own = run.about.id(fields.voted_for) === node;

@@ -182,6 +182,12 @@ class SimpleView {
         for (let more = 0; more < 99 && !this.animation.complete && short(); more++)
             await this.load();
         if (this.closed || !this.animation.states.length) return;
+        // "Undo" survives a visit to the full view, unless the run has changed there.
+        const { branch, last, undone = [] } = this.frame.beforeMore ?? {};
+        this.frame.beforeMore = null;
+        if (branch === reply.branch && last === reply.last) {
+            this.undone = undone.filter(({ event }) => event >= this.animation.states[0].event);
+        }
         this.axis = this.drawnAxis = 0;
         this.ring.build();
         this.key.show(false);
@@ -420,7 +426,8 @@ class SimpleView {
         return this.enqueue(async () => {
             this.play(false);
             const { t } = this, { event } = this.animation.stateAt(t);
-            await this.source.ask({ do: "seek", event, at_ms: t });
+            const { branch, last } = await this.source.ask({ do: "seek", event, at_ms: t });
+            this.frame.beforeMore = { branch, last, undone: this.undone };
             await this.frame.open("full", this.chapter, t);
         });
     }

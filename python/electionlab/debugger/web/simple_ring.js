@@ -159,8 +159,8 @@ class SimpleRing {
         }
         if (tally && role === "leader") {
             if (!tally.isHeard) lines.push(["", votesText]);
-            else if (2 * tally.yes > tally.voters) lines.push(["hears", share]);
-            else lines.push(["", `hears ${share}`, "el-bad"]);
+            else if (2 * tally.yes > tally.voters) lines.push(["heard", share]);
+            else lines.push(["", `heard ${share}`, "el-bad"]);
         }
         for (const value of values) {
             if (!tally || value !== counted) lines.push([value.name, value.text]);

@@ -44,17 +44,28 @@ class Standing {
 
     leadership() {
         const leaders = this.having("leader"), [leader] = leaders;
+        const hasTerms = this.about.epoch_word === "term";
         if (!leader) return ["el-vacant", "Nobody leads.", this.whyNobody()];
         if (leaders.length === 1) {
-            const near = this.reached(leader);
+            const near = this.reached(leader), { epoch } = this.nodes[leader];
+            const newest = Math.max(...this.running(this.members).map((n) => this.nodes[n].epoch));
             return ["el-led", `${this.named(leaders)} leads.`, near.length < this.needed
-                ? `It reaches only ${this.share(near)}, but a majority is ${this.needed}.` : ""];
+                ? `It reaches only ${this.share(near)}, but a majority is ${this.needed}.`
+                : hasTerms && newest > epoch
+                    ? `It does not know yet that term ${newest} has begun.` : ""];
         }
         const terms = leaders.map((n) => this.nodes[n].epoch);
-        const how = this.about.epoch_word !== "term" ? "at the same time"
-            : new Set(terms).size > 1 ? `terms ${listed(terms.map(String))}` : "the same term";
+        const each = leaders.map((n, i) => `node ${this.about.name(n)} leads term ${terms[i]}`);
         return ["el-harm", `${capital(count(leaders.length))} leaders.`,
-            `${this.named(leaders)} lead ${how}.`];
+            !hasTerms ? `${this.named(leaders)} lead at the same time.`
+                : new Set(terms).size > 1 ? `${capital(listed(each))}.`
+                    : `${this.named(leaders)} lead the same term.`];
+    }
+
+    // Says why node n does not lead, although others expect it to.
+    absence(n) {
+        return { down: "has crashed", paused: "is paused" }[this.nodes[n].role] ??
+            "does not act as leader";
     }
 
     // The causes that last until the reader acts come first.
@@ -73,12 +84,15 @@ class Standing {
         }
         const service = about.members + 1, kind = about.kinds[about.members];
         if (kind && kind !== "resource") {
-            const { role, leader } = nodes[service];
+            const { role, leader, values } = nodes[service];
             if (role !== "service") return `The ${kind} is not running.`;
             if (!this.reached(service, running).length) return `No node can reach the ${kind}.`;
-            if (!leader) return `The ${kind} names no leader.`;
-            return `The ${kind} names node ${about.name(leader)}, which ` + ({ down: "has crashed.",
-                paused: "is paused." }[nodes[leader].role] ?? "does not act as leader.");
+            const next = leader || values?.find(({ items }) => items)?.items[0]?.node;
+            if (!next) return `The ${kind} names no leader.`;
+            const why = running.includes(next) && !this.reached(service, [next]).length
+                ? "is cut off" : this.absence(next);
+            return leader ? `The ${kind} names node ${about.name(next)}, which ${why}.`
+                : `${this.named([next])} is first in the queue, but it ${why}.`;
         }
         const candidates = this.having("candidate"), paused = this.having("paused");
         if (about.seed && !pending.length && !paused.length) {
@@ -87,12 +101,15 @@ class Standing {
         const split = this.splitTerm(candidates);
         if (split) return `The vote is split, so nobody can get ${needed} votes in term ${split}.`;
         if (candidates.length) {
-            return `${this.named(candidates)} ${are(candidates)} running for election.`;
+            const term = Math.max(...candidates.map((n) => nodes[n].epoch));
+            const newest = candidates
+                .filter((n) => about.epoch_word !== "term" || Number(nodes[n].epoch) === term);
+            return `${this.named(newest)} ${are(newest)} running for election` +
+                `${newest.length < candidates.length ? ` in term ${term}` : ""}.`;
         }
         const { leader } = running.map((n) => nodes[n]).find((node) => node.leader) ?? {};
         if (!leader) return "No node is running for election yet.";
-        return `${this.named([leader])} ${{ down: "has crashed", paused: "is paused" }[
-            nodes[leader].role] ?? "does not act as leader"}, but it has followers.`;
+        return `${this.named([leader])} ${this.absence(leader)}, but not every node has noticed.`;
     }
 
     // Returns the newest term if it has rivals, and too few votes are left for any of them.
