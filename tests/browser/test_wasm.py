@@ -216,8 +216,9 @@ def test_in_every_story_a_node_can_be_crashed_and_the_crash_undone(
             expect_text(page, ".el-hint", re.compile("^Click a node"))
             page.click(".el-skip")
             page.click(".el-skip")
-            page.click("[data-node='1']")
-            play_until_shown(page, "[data-node='1'][aria-label*=crashed]")
+            # A click would resume node 1 in the story that pauses it.
+            page.click("[data-node='2']")
+            play_until_shown(page, "[data-node='2'][aria-label*=crashed]")
             page.click("text=Undo")
-            play_until_shown(page, "[data-node='1']:not([aria-label*=crashed])")
+            play_until_shown(page, "[data-node='2']:not([aria-label*=crashed])")
         assert not watched.errors
