@@ -189,6 +189,18 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen:
         assert not watched.errors
 
 
+def test_undo_survives_a_look_at_the_full_view(browser: Any, stories: Path) -> None:
+    with Watched(browser) as watched:
+        page = watched.page
+        page.goto(f"{stories.as_uri()}#3@300")
+        for target in ("[data-node='1']", ".el-more", ".el-less"):
+            page.click(target)
+        expect_role(page, 1, "crashed")
+        page.click(".el-undo")
+        expect_role(page, 1, "follower")
+        assert not watched.errors
+
+
 #: Runs the timers of a page very often, so that they meet every state in which it is loading.
 EAGER_TIMERS = "{ const every = setInterval; window.setInterval = (task) => every(task, 40); }"
 #: Clicks without leaving the page any time in between.
@@ -221,7 +233,7 @@ def test_a_slow_device_loses_no_action_and_raises_no_alert(
             first, *others = (f"[data-node='{n}']" for n in nodes)
             page.evaluate(CLICK_ALL, [first, ".el-menu button:enabled", ".el-less"])
             caption(page)
-            others.insert(chance.choice([1, 2]), chance.choice([".el-skip", ".el-freeze"]))
+            others.insert(chance.choice([1, 2]), chance.choice([".el-skip", ".el-pause-node"]))
             page.evaluate(CLICK_ALL, [*others, ".el-more"])
             page.wait_for_selector(".el-less")
             clicked.extend(nodes)
@@ -234,8 +246,8 @@ def test_a_slow_device_loses_no_action_and_raises_no_alert(
                 buttons = [f"[aria-label^='Chapter {n}']" for n in chapters]
                 page.evaluate(CLICK_ALL, buttons)
                 page.wait_for_function("(n) => location.hash[1] == n", arg=chapters[-1])
-                page.evaluate(CLICK_ALL, [".el-freeze", "[data-node='2']"])
-                expect_role(page, 2, "frozen")
+                page.evaluate(CLICK_ALL, [".el-pause-node", "[data-node='2']"])
+                expect_role(page, 2, "paused")
                 wait_until(lambda: kept() == [2], "the address has the action")
         assert not page.locator(".el-notice").all_inner_texts()
         assert not watched.errors

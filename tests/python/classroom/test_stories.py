@@ -49,7 +49,7 @@ def timer_ran_out(moment: Moment, node: str, timer: str) -> bool:
 CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"^(Two|Three|Four|Five) (?:computers|nodes)", lambda m, n: m[0].protocol.nodes >= COUNTS[n]),
     (r"[Nn]ode (\d) (?:still )?(?:crashes)", lambda m, n: role(m[0], n) == "down" != role(m[1], n)),
-    (r"Node (\d) freezes", lambda m, n: role(m[0], n) == "paused" != role(m[1], n)),
+    (r"Node (\d) pauses", lambda m, n: role(m[0], n) == "paused" != role(m[1], n)),
     (
         r"Node (\d) wakes up",
         lambda m, n: any(
@@ -84,7 +84,7 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
         lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes.values()),
     ),
     (
-        r"Node (\d) still has its vote, so it says yes",
+        r"Node (\d) had not voted yet, so it says yes",
         lambda m, n: any(f["granted"] for f in in_flight(m[0], "VoteReply", n)),
     ),
     (

@@ -139,7 +139,9 @@ function drawLanes(svg, run, width) {
     const left = 8 + 7 * Math.max(...order.map((n) => nameOf(n).length));
     const hasArrows = run.arrowKinds.length > 0;
     const high = resource || hasArrows ? 41 : clip(132 / order.length, 14, 40);
-    const half = Math.min(high / 2 - 1.5, 10), base = high * order.length + 2;
+    const half = Math.min(high / 2 - 1.5, 10);
+    const stale = run.writes.filter((write) => write.isStale);
+    const base = high * order.length + (stale.some(({ from }) => from === order.at(-1)) ? 12 : 2);
     const x = (t) => left + ((width - left) * t) / run.end;
     const y = (n) => high * (order.indexOf(n) + 0.5);
     const bar = (n, { from, to }, look, ...texts) => draw("g", { class: `el-period el-${look}` },
@@ -149,7 +151,7 @@ function drawLanes(svg, run, width) {
             text: texts.find((text) => 6.6 * text.length + 8 < x(to) - x(from)) }));
     const member = (n) => run.periods(n, (node) => `${node.role} ${node.epoch}`).map((period) => {
         const { role, epoch } = period.node, term = about.epoch_word === "term" && `term ${epoch}`;
-        const texts = { down: ["crashed"], paused: ["frozen"],
+        const texts = { down: ["crashed"], paused: ["paused"],
             leader: term ? [`leads ${term}`, "leads"] : ["leads"],
             candidate: term ? [`candidate in ${term}`, term] : ["candidate"] }[role];
         return texts && bar(n, period, role, ...texts);
@@ -178,8 +180,7 @@ function drawLanes(svg, run, width) {
         const q = { x: x(row.time_ns / 1e6), y: y(row.node) };
         return draw("path", { class: `el-lane-arrow el-lane-${row.kind}`, d: linkPath(p, q, 7) });
     });
-    const lastStale = run.writes.findLast((write) => write.isStale);
-    // Where the tokens of one writer would overlap, only a stale write shows its own.
+    // Where the tokens of one writer would overlap, the writes are dots.
     const isCrowded = run.writes.filter((write, i) => run.writes[i + 1]?.from === write.from &&
         x(run.writes[i + 1].at) - x(write.at) < 16).length > 2;
     const writes = [...run.writes].sort((a, b) => a.isStale - b.isStale).map((write) => {
@@ -187,18 +188,26 @@ function drawLanes(svg, run, width) {
         const way = Math.sign(y(to) - y(from)), edge = y(from) + way * (half + 3);
         const cy = y(to) - 7 * way; // two writes that arrive together both stay visible
         const look = !accepted ? "el-refused" : isStale ? "el-stale" : "";
-        const isDot = isCrowded && !look, hasRoom = x(at) + 170 < width;
+        const next = stale[stale.indexOf(write) + 1];
+        const isDot = isStale ? next && x(next.at) - x(at) < 18 : isCrowded;
         return draw("g", { class: `el-write ${look}` },
             draw("path", { class: "el-job", d: `M${x(begun)} ${edge}H${x(sent)}` }),
             draw("path", { d: `M${x(sent)} ${edge}L${x(at)} ${cy}` }),
             draw("circle", { cx: x(at), cy, r: isDot ? 3.5 : 8.5 }),
             isDot ? null : draw("text", { x: x(at), y: cy + 4, text: token }),
-            write !== lastStale ? null : draw("text", { class: "el-stale-words",
-                x: Math.max(x(at) + (hasRoom ? 96 : -90), 76), y: cy - 3 * way + 4,
-                text: `stale write ${accepted ? "accepted" : "refused"}` }),
-            accepted ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
+            accepted || isDot ? null : draw("path", { d: `M${x(at) + 9} ${cy - 12}l7 7m0-7l-7 7`,
                 class: "el-refusal" }));
     });
+    // The words go beside the writer's lane, on the side that its writes do not cross.
+    const harmful = stale.filter((write) => write.accepted), named = harmful[0] ? harmful : stale;
+    if (named.length) {
+        const { from, to, at, accepted } = named.at(-1), away = Math.sign(y(from) - y(to));
+        const text = `stale write${named.length > 1 ? "s" : ""} ` +
+            (accepted ? "accepted" : "refused");
+        const reach = widthOf(text, 13) / 2 + 4;
+        writes.push(draw("text", { text, class: "el-stale-words",
+            x: clip(x(at), reach, width - reach), y: y(from) + (away * high) / 2 + 5 }));
+    }
     // Only a few lanes leave room for the votes.
     const votes = run.rows.filter((row) => order.length <= 3 && row.kind === "deliver" &&
         row.message_kind === "VoteReply").map(({ node, peer, sign, other_ns: ns }) =>

@@ -186,7 +186,7 @@ function raft(run) {
             }
             if (was.epoch === term && was.voted_for) return null;
             return run.once("yes", `Each node has one vote per term. Node ${run.name(node)} ` +
-                "still has its vote, so it says yes.");
+                "had not voted yet, so it says yes.");
         },
         refuses_vote_already_voted({ node, fields }) {
             const own = run.about.id(fields.voted_for) === node;
@@ -348,7 +348,7 @@ function tellAction(run, { node, action, fields }) {
         crash: () => `crashes. ${afterCrash(run, node)}`.trim(),
         restart: () => `restarts. ${fields.lose_disk ? "It has lost its disk"
             : "It remembers only what it had written to its disk"}.`,
-        pause: () => "freezes. From outside, that looks like a crash.",
+        pause: () => "pauses. From outside, that looks like a crash.",
         resume: () => "wakes up. It does not know how long it slept.",
     };
     return sentences[action] && `${capital(run.who(node))} ${sentences[action]()}`;

@@ -5,11 +5,11 @@
 
 // A longer name is shortened inside a node.
 const NAME_LENGTH = 7;
-const STATUS = { down: "crashed", absent: "not started", paused: "frozen", leader: "leader",
+const STATUS = { down: "crashed", absent: "not started", paused: "paused", leader: "leader",
     candidate: "candidate" };
-const VERBS = { crash: "crash it", restart: "restart it", pause: "freeze it", resume: "wake it" };
 const BADGES = { down: CRASH_MARK, paused: "M22-31v14m9-14v14" };
 const MAX_SEATS = 15, MAX_RING_LABELS = 40;
+const countsVotes = ({ name }) => /(votes|promises)$/.test(name);
 
 class SimpleRing {
     // `view` owns the animation and handles clicks on nodes.
@@ -99,7 +99,9 @@ class SimpleRing {
                     space.heights[n] = Math.max(space.heights[n] ?? 0, ServiceBox.heightOf(values));
                     return;
                 }
-                const lines = Math.max(values.length + 1, about.quorum ? 2 : 1);
+                // A tally takes a second line, unless it replaces one of the values.
+                const status = nodes[n].votes && !values.some(countsVotes) ? 2 : 1;
+                const lines = Math.max(values.length + status, about.quorum ? 2 : 1);
                 space.lines = Math.max(space.lines, lines + Math.sign(animation.reads.length));
                 space.width = Math.max(space.width, ...values.map(({ name, text }) =>
                     0.96 * widthOf(`${name} ${text}`, WORDS.font)));
@@ -145,7 +147,7 @@ class SimpleRing {
     // Returns the lines beside a member, each as [name, text, class].
     wordsOf({ role, node, tally, membership }, read) {
         const values = this.valuesBeside(node);
-        const counted = node.votes && values.find(({ name }) => /(votes|promises)$/.test(name));
+        const counted = node.votes && values.find(countsVotes);
         const share = tally && `${tally.yes} of ${tally.voters}`;
         const votesText = `${share} ${counted?.name ?? "votes"}`;
         const lines = [], status = STATUS[role] ?? (membership === "voter" ? "" : membership);
@@ -157,8 +159,8 @@ class SimpleRing {
         }
         if (tally && role === "leader") {
             if (!tally.isHeard) lines.push(["", votesText]);
-            else if (2 * tally.yes > tally.voters) lines.push(["hears", share]);
-            else lines.push(["", `hears ${share}`, "el-bad"]);
+            else if (2 * tally.yes > tally.voters) lines.push(["heard", share]);
+            else lines.push(["", `heard ${share}`, "el-bad"]);
         }
         for (const value of values) {
             if (!tally || value !== counted) lines.push([value.name, value.text]);
@@ -170,8 +172,8 @@ class SimpleRing {
 
     drawNode(parts, place, reads, t, s) {
         const { about, animation } = this.view, { n, box } = parts, state = animation.nodeAt(n, t);
-        const { role, node, tally, membership } = state, { values = [] } = node;
-        const verb = VERBS[this.view.actionOn?.(role)] ?? "";
+        const { role, node, tally, membership } = state, values = shownValues(node);
+        const verb = this.view.actionOn ? `${this.view.actionOn(role)} it` : "";
         const lines = box ? values.map(({ name, text }) => [name, text])
             : this.wordsOf(state, reads.find((read) => read.node === n));
         const epoch = box || role === "down" || !this.layout.hasWords ? ""
