@@ -168,6 +168,10 @@ Display display_with_workload(const Display* election) {
         const ShownField outer = node.state, resource = outer["disk.resource"];
         if (outer["kind"].text() == "resource") {
             node.add("highest token", std::to_string(resource["highest_token"].number()));
+            if (resource["stale"]) {  // Only the simulation knows this; the resource said "ok".
+                node.add("stale writes", resource.format("{stale} accepted"));
+                return;
+            }
             const std::string refused = resource["refused"] ? ", {refused} refused" : "";
             node.add("writes", resource ? resource.format("{accepted} ok" + refused) : "0 ok");
             return;

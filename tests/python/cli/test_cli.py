@@ -541,6 +541,7 @@ regions = {{ "{a}" = "east", "{b}" = "east", "{c}" = "west" }}
     call("sweep", "regions.toml", "--out", "regions.parquet", "--threads", "1")
 
 
+@pytest.mark.needs("processes")
 def test_the_main_help_imports_no_command() -> None:
     code = (
         "import sys; from electionlab.cli import app\n"

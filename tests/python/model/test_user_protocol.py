@@ -1277,6 +1277,7 @@ def test_a_check_sees_the_late_changes_that_a_run_only_samples(act: Any) -> None
 def test_a_check_refuses_shared_state_that_an_earlier_run_has_filled() -> None:
     own, in_class = ticking(lambda p: p.seen.add(1))(2), ticking(lambda p: p.inherited.add(1))
     for ran, checked in [(own, own), (in_class(2), in_class(2))]:
+        del checked.ids  # Python 3.14 cannot copy an itertools.count
         with pytest.warns(el.types.UsageWarning):
             el.Cluster(ran, seed=1).run_for(10)
         for protocol in (checked, copy.deepcopy(checked)):

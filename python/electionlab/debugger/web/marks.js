@@ -67,13 +67,9 @@ const runsOut = (value) => value.total_ms > 0;
 const drawValue = (name, text, attributes) => draw("text", attributes,
     name ? draw("tspan", { class: "el-of", text: `${name} ` }) : null, text);
 
-// The values that a node declares. A resource cannot know that a write was stale and counts it as
-// "ok", so the simulation's count of stale writes takes that place.
-function shownValues({ values = [], disk }) {
-    const stale = disk?.resource?.stale;
-    return values.map((value) => (stale && value.name === "writes"
-        ? { name: "stale writes", text: `${stale} accepted`, look: "el-bad" } : value));
-}
+// The values that a node declares, with accepted stale writes in red.
+const shownValues = ({ values = [] }) =>
+    values.map((value) => (value.name === "stale writes" ? { ...value, look: "el-bad" } : value));
 
 // The box of a service or a resource, with the values that it declares. (0, 0) is the middle of
 // the lower edge.
