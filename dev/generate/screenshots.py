@@ -160,6 +160,8 @@ def write_playground(browser: Any) -> None:
 def write_thumbnail(page: Any, selector: str, name: str, size: tuple[int, int]) -> None:
     """Saves a picture of an element, padded to ``size`` so that the cards in a row line up."""
     shot = Image.open(io.BytesIO(page.locator(selector).screenshot(animations="disabled")))
+    # The box is rounded up to whole pixels, so its last rows can show the element below.
+    shot = shot.crop((0, 0, shot.width, shot.height - 4))
     paper = shot.getpixel((0, 0))
     drawn = ImageChops.difference(shot, Image.new(shot.mode, shot.size, paper)).getbbox()
     small = ImageOps.pad(shot.crop(drawn), size, color=paper).quantize(256)

@@ -60,7 +60,8 @@ SIGNS: dict[str, SignStyle] = {
     "yes": SignStyle(YES, 1.1),
     "no": SignStyle(NO, 1.1),
     "lead": SignStyle(LEAD, 1.1),
-    "stale": SignStyle(NO, 2.6),  # given by the plot to a stale write
+    "stale": SignStyle(NO, 2.6),  # given by the plot to an accepted stale write
+    "fenced": SignStyle(INK, 2.6),  # given by the plot to a refused stale write
     "beat": SignStyle("#8D97A5", 0.6),
     "ack": SignStyle("#A9B1BC", 0.6),
 }

@@ -40,11 +40,13 @@ class Mark:
     """An event, such as a crash, that appears as a symbol in a plot.
 
     `kind` is "leader", "crash", "restart", "restart_lost_disk", "pause", "resume" or "violation".
+    A violation has the name of its `invariant`, if the trace records it.
     """
 
     node: int
     kind: str
     at_ms: float
+    invariant: str = ""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -192,7 +194,8 @@ def marks(trace: Trace) -> list[Mark]:
     for row in _rows_of_kinds(trace, "view", "leader", "violation").tolist():
         node, at, kind = int(c["node"][row]), c["time_ns"][row] / 1e6, kinds[c["kind"][row]]
         if kind != "view":
-            found.append(Mark(node, kind, at))
+            invariant = trace.row(row).get("invariant", "") if kind == "violation" else ""
+            found.append(Mark(node, kind, at, invariant))
             continue
         role, before = roles[c["role"][row]], role_of.get(node)
         role_of[node] = role

@@ -158,6 +158,9 @@ def test_granted_and_refused_votes_differ_and_a_violation_is_marked() -> None:
     (broken,) = artists(ax, "mark-violation")[0].get_offsets()
     others = [place for a in artists(ax, "mark-leader") for place in a.get_offsets()]
     assert list(broken) == list(others[-1])
+    assert "one_leader_at_a_time" in artists(ax, "subject-violation")[0].get_text()
+    assert artists(ax, "value")
+    assert not artists(run.plot(state=False), "value")
     # Messages that the checker never delivers are visible too.
     lines = [line for a in artists(ax, "message-lines") for line in a.get_segments()]
     assert all(line[1, 0] <= ax.get_xlim()[1] for line in lines)
@@ -238,7 +241,9 @@ def test_a_space_time_diagram_has_axis_labels_a_caption_and_no_legend() -> None:
 def test_a_stale_write_is_the_only_coloured_arrow(name: str, verdict: str) -> None:
     trace = el.classroom.cases["paused_leader"].run(runs=1).clusters[f"lease_{name}"].trace
     ax = trace.plot(start_ms=750)
-    assert arrows(ax, "stale") == 1 == paths(ax, "message-lines") - arrows(ax, "beat")
+    sign = "stale" if verdict == "accepted" else "fenced"
+    assert arrows(ax, "stale") == (verdict == "accepted")
+    assert arrows(ax, sign) == 1 == paths(ax, "message-lines") - arrows(ax, "beat")
     for one in (ax, trace.plot_roles()):
         assert points(one, f"mark-stale-{verdict}") == points(one, "mark-stale") == 1
         assert "stale write from node 1" in one.get_title(loc="left")

@@ -58,7 +58,7 @@ def test_log_entries_are_coloured_by_term_and_filled_when_committed(protocol: An
     ax = cluster.trace.plot(ax=axes(), end_ms=80)
     assert_shows(ax, earlier)
     assert cells(ax, f"change-2-{len(earlier.logs[2])}")
-    assert not cells(cluster.trace.plot(ax=axes(), logs=False))
+    assert not cells(cluster.trace.plot(ax=axes(), state=False))
 
 
 def test_long_logs_keep_their_ends_and_their_first_difference() -> None:

@@ -42,7 +42,7 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
         start_ms=start,
         title=title,
         kinds=kinds,
-        logs=False,
+        state=False,
     )
     if kinds:
         style.write_title(ax, None, f"messages drawn: only {', '.join(sorted(kinds))}")
