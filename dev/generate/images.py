@@ -64,7 +64,7 @@ def first_page() -> None:
     """The README's two examples, with so few marks that they can be read on a phone."""
     trace = example("../README.md", "el.Cluster(")["cluster"].trace
     ax = Figure((5, 2.7), layout="constrained").subplots()
-    trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["VoteRequest", "VoteReply"])
+    trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["VoteRequest", "VoteReply"], state=False)
     write_title(ax, "The leader crashes, and another is elected", "")
     ax.set_xlabel("time (ms), stretched during the election")
     save(ax, DOCS / "images/thumbnails/script.png", dpi=220)

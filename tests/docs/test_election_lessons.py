@@ -138,6 +138,8 @@ def test_the_checker_finds_the_second_vote_that_random_runs_miss() -> None:
     assert not el.check(book.small, "one_leader_per_epoch", bounds=book.one_term).violated
     last = book.result.counterexample.states[-1]
     assert {last.node(node)["epoch"] for node in last.leaders} == {1, 2}
+    before = book.found.states[-2]  # the vote is late, so the newer term has its leader first
+    assert [before.node(node)["epoch"] for node in before.leaders] == [2]
     assert (book.lower, book.higher) == (2, 3)
 
 
