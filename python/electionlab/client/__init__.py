@@ -15,17 +15,17 @@ service" states what the client promises. This package imports nothing else of e
 to the logger "electionlab.client".
 """
 
-from electionlab.client._election import Election, Leadership
-from electionlab.client._errors import (
+from ._election import Election, Leadership
+from ._errors import (
     ClosedError,
     ElectionError,
     NotLeaderError,
     RefusedError,
     UnavailableError,
 )
-from electionlab.client._etcd import EtcdElection
-from electionlab.client._service import Leader
-from electionlab.client._zookeeper import ZooKeeperElection
+from ._etcd import EtcdElection
+from ._service import Leader
+from ._zookeeper import ZooKeeperElection
 
 __all__ = [
     "ClosedError",

@@ -21,7 +21,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, ClassVar, Literal, TypeVar
 
-from electionlab.client._errors import (
+from ._errors import (
     ClosedError,
     ElectionError,
     HandshakeError,
@@ -30,8 +30,8 @@ from electionlab.client._errors import (
     RefusedError,
     UnavailableError,
 )
-from electionlab.client._service import Backoff, Entry, Leader, Service, log
-from electionlab.client._settings import File, make_settings, seconds
+from ._service import Backoff, Entry, Leader, Service, log, now_s
+from ._settings import File, make_settings, seconds
 
 if TYPE_CHECKING:
     import ssl
@@ -52,8 +52,8 @@ _WAIT_SLICE_S = 0.5
 
 
 def _wait(event: threading.Event, until_s: float = math.inf) -> bool:
-    """Waits for an event until a time on the monotonic clock, and returns whether it is set."""
-    while not event.is_set() and (left_s := until_s - time.monotonic()) > 0:
+    """Waits for an event until a time on the clock `now_s`, and returns whether it is set."""
+    while not event.is_set() and (left_s := until_s - now_s()) > 0:
         event.wait(min(left_s, _WAIT_SLICE_S))
     return event.is_set()
 
@@ -61,7 +61,7 @@ def _wait(event: threading.Event, until_s: float = math.inf) -> bool:
 def _deadline(timeout_s: float | None, *, zero: bool = False) -> float:
     if timeout_s is None:
         return math.inf
-    return time.monotonic() + seconds("timeout_s", timeout_s, zero=zero)
+    return now_s() + seconds("timeout_s", timeout_s, zero=zero)
 
 
 def _valid_until_s(entry: Entry) -> float:
@@ -84,9 +84,9 @@ class Lost:
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the leadership ends or ``timeout`` seconds pass, and returns `is_set`."""
-        until_s = math.inf if timeout is None else time.monotonic() + timeout
+        until_s = math.inf if timeout is None else now_s() + timeout
         while not self.is_set():
-            if time.monotonic() >= until_s:
+            if now_s() >= until_s:
                 return False
             _wait(self._leadership._end_event, min(until_s, self._leadership._until_s))
         return True
@@ -136,7 +136,7 @@ class Leadership:
     @property
     def remaining_s(self) -> float:
         """The seconds until `lost` is set if no further renewal succeeds, or 0 after the end."""
-        return 0.0 if self.reason else max(0.0, self._until_s - time.monotonic())
+        return 0.0 if self.reason else max(0.0, self._until_s - now_s())
 
     def put(self, key: str, value: str | bytes) -> None:
         """Writes a value to etcd or ZooKeeper, which accept it only while this leadership lasts.
@@ -189,7 +189,7 @@ class Leadership:
         with self._lock:
             if self._reason is not None:
                 return
-            self._reason = "expired" if time.monotonic() >= self._until_s else end
+            self._reason = "expired" if now_s() >= self._until_s else end
             if self._reason is None:
                 self._until_s = until_s or self._until_s
                 return
@@ -280,7 +280,7 @@ class _Campaign:
         backoff = Backoff(f"{election._label}: a request", election._settings.timeout_s)
         while self.active:
             if entry.token and self.leadership is None:
-                if time.monotonic() >= _valid_until_s(entry):
+                if now_s() >= _valid_until_s(entry):
                     log.warning("%s: its lease ran out, so it joins again", election._label)
                     return
                 self.status = f"{len(entry.ahead)} ahead of it in the queue"
@@ -293,7 +293,7 @@ class _Campaign:
                     if entry.ahead:
                         log.info("%s: waiting, with %d ahead", election._label, len(entry.ahead))
                     self._record_renewal(entry)
-                elif time.monotonic() >= entry.renew_at_s:
+                elif now_s() >= entry.renew_at_s:
                     entry.renew()
                     self._record_renewal(entry)
                 elif _wait(self._change_event, entry.renew_at_s) and self.active:
@@ -370,9 +370,9 @@ class _Campaign:
             self.leadership._update("resigned")
         self._change_event.set()
         if self.leadership is not None and threading.current_thread() not in self._callbacks:
-            until_s = time.monotonic() + self.leadership.ttl_s
+            until_s = now_s() + self.leadership.ttl_s
             for thread in self._callbacks:
-                thread.join(max(0.0, until_s - time.monotonic()))
+                thread.join(max(0.0, until_s - now_s()))
                 if thread.is_alive():
                     log.warning("%s: the thread %r still runs", self._election._label, thread.name)
         self._release_event.set()
@@ -680,7 +680,7 @@ class Election(abc.ABC):
                 except ClosedError:
                     return
                 except UnavailableError as error:
-                    if not seen and time.monotonic() >= until_s:
+                    if not seen and now_s() >= until_s:
                         raise
                     self._close_event.wait(backoff.failed(error))
                 else:
@@ -689,8 +689,8 @@ class Election(abc.ABC):
                         seen = [leader]
                         yield leader
                     # Read again now and then, because a watch is also silent if its connection is.
-                    _wait(changed, min(until_s, time.monotonic() + self.ttl_s / 3))
-                if seen and time.monotonic() >= until_s:
+                    _wait(changed, min(until_s, now_s() + self.ttl_s / 3))
+                if seen and now_s() >= until_s:
                     return
         finally:
             self._observers.discard(changed)
@@ -724,7 +724,7 @@ class Election(abc.ABC):
         ``stop`` makes each pause, and ends the attempts by returning true. ``first`` says that this
         is the first connection, at which a failed handshake is the user's mistake.
         """
-        until_s = time.monotonic() + limit_s
+        until_s = now_s() + limit_s
         backoff = Backoff(f"{self._label}: {activity}", self._settings.timeout_s)
         problems: dict[str, UnavailableError] = {}
         while True:
@@ -734,9 +734,7 @@ class Election(abc.ABC):
                 problems[str(error)] = error
                 tried_all = backoff.failures + 1 >= len(self._settings.endpoints)
                 refused = first and any(isinstance(e, HandshakeError) for e in problems.values())
-                if (tried_all and (refused or time.monotonic() >= until_s)) or stop(
-                    backoff.failed(error)
-                ):
+                if (tried_all and (refused or now_s() >= until_s)) or stop(backoff.failed(error)):
                     kind = RefusedError if refused else UnavailableError
                     text = "; ".join(list(problems)[-9:])
                     if first and "; check" not in text:

@@ -11,14 +11,13 @@ import contextlib
 import re
 import secrets
 import threading
-import time
 from collections.abc import Callable
 
-from electionlab.client._election import Election
-from electionlab.client._errors import KeyGoneError, RefusedError, UnavailableError
-from electionlab.client._gateway import Gateway, Json, Watch, decode, encode
-from electionlab.client._service import Entry, Leader, Service
-from electionlab.client._settings import Settings
+from ._election import Election
+from ._errors import KeyGoneError, RefusedError, UnavailableError
+from ._gateway import Gateway, Json, Watch, decode, encode
+from ._service import Entry, Leader, Service, now_s
+from ._settings import Settings
 
 #: etcd refuses leases that are longer than about 285 years. A year is plenty.
 _MAX_TTL_S = 365 * 24 * 3600
@@ -138,7 +137,7 @@ class _EtcdEntry(Entry):
     def join(self) -> None:
         service = self._service
         if not self.ttl_s:
-            sent_s = time.monotonic()
+            sent_s = now_s()
             reply = self._call("lease/grant", {"ID": str(self._lease), "TTL": service.ttl_s})
             self._record_renewal(sent_s, reply)
         put = {"key": encode(self._key), "value": encode(self._name), "lease": str(self._lease)}
@@ -179,7 +178,7 @@ class _EtcdEntry(Entry):
             return reply
 
     def renew(self) -> None:
-        sent_s = time.monotonic()
+        sent_s = now_s()
         reply = self._call("lease/keepalive", {"ID": str(self._lease)})
         # etcd reports success for an expired lease too, and only leaves out the TTL.
         if int(reply.get("TTL", 0)) <= 0:

@@ -21,15 +21,15 @@ import threading
 from collections.abc import Callable, Generator, Iterator, Mapping
 from typing import Any
 
-from electionlab.client._errors import (
+from ._errors import (
     ClosedError,
     ElectionError,
     HandshakeError,
     RefusedError,
     UnavailableError,
 )
-from electionlab.client._service import Backoff
-from electionlab.client._settings import Endpoint, Settings, abort, open_socket, unavailable
+from ._service import Backoff
+from ._settings import Endpoint, Settings, abort, open_socket, unavailable
 
 Json = dict[str, Any]
 #: The gRPC status codes that blame the request, so that another server would refuse it too.

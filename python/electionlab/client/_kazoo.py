@@ -18,11 +18,10 @@ import socket
 import ssl
 import struct
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from electionlab.client._errors import (
+from ._errors import (
     NEEDS_KAZOO,
     ClosedError,
     HandshakeError,
@@ -30,8 +29,8 @@ from electionlab.client._errors import (
     RefusedError,
     UnavailableError,
 )
-from electionlab.client._service import Entry, Leader, Service
-from electionlab.client._settings import Endpoint, Settings, abort, open_socket, unavailable
+from ._service import Entry, Leader, Service, now_s
+from ._settings import Endpoint, Settings, abort, open_socket, unavailable
 
 try:
     from kazoo import exceptions
@@ -67,7 +66,7 @@ class _Link:
 
     def __init__(self, session: _Session, endpoint: Endpoint, ip: str) -> None:
         self.endpoint = endpoint
-        self.opened_s = time.monotonic()
+        self.opened_s = now_s()
         self.granted_s = 0.0
         self._session = session
         self._first_reply_bytes = b""
@@ -199,7 +198,7 @@ class _Session:
             return client, link
         if link is not None and not link.granted_s and link.fileno() >= 0:
             problem = UnavailableError(f"{link.endpoint}: timed out before a session began")
-            if time.monotonic() - link.opened_s >= self.handshake_timeout_s * 0.9:
+            if now_s() - link.opened_s >= self.handshake_timeout_s * 0.9:
                 abort(link.socket)
         raise problem or self._resolution_error()
 
@@ -361,12 +360,12 @@ class _ZooKeeperEntry(Entry):
         self.valid_from_s = max(self.sent_s, link.opened_s)
         self.sent_s = sent_s
         self.ttl_s = link.granted_s
-        self.renew_at_s = time.monotonic() + self.ttl_s / 4
+        self.renew_at_s = now_s() + self.ttl_s / 4
 
     def join(self) -> None:
         session, znode, name = self._session, self._znode, self._name.encode()
         _, link = session.connected()
-        self._may_exist, sent_s = True, time.monotonic()
+        self._may_exist, sent_s = True, now_s()
         session.call(
             znode, lambda zk: [zk.create_async(znode, name, ephemeral=True, makepath=True)]
         )
@@ -420,7 +419,7 @@ class _ZooKeeperEntry(Entry):
         # kazoo's pings prove nothing, because a server that is cut off from the others answers them
         # until syncLimit has passed. A transaction needs a majority.
         _, link = self._session.connected()
-        sent_s = time.monotonic()
+        sent_s = now_s()
         self._commit(self._session, self._znode, lambda transaction: None)
         self._record_renewal(link, sent_s)
 

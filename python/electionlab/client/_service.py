@@ -10,13 +10,24 @@ import abc
 import logging
 import math
 import random
+import sys
 import threading
 import time
 from typing import NamedTuple
 
-from electionlab.client._errors import ElectionError
+from ._errors import ElectionError
 
 log = logging.getLogger("electionlab.client")
+
+
+def now_s() -> float:
+    """Reads a monotonic clock that also runs while the machine sleeps, as the lease does."""
+    # `time.monotonic` stops during sleep on Linux and macOS, but not on Windows.
+    if sys.platform == "linux":
+        return time.clock_gettime(time.CLOCK_BOOTTIME)
+    if sys.platform == "darwin":
+        return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
+    return time.monotonic()
 
 
 class Leader(NamedTuple):
@@ -47,7 +58,7 @@ class Entry(abc.ABC):
     ahead: list[str]
     #: The TTL that the servers granted.
     ttl_s = 0.0
-    #: The servers keep the key for at least one TTL from this time on the monotonic clock.
+    #: The servers keep the key for at least one TTL from this time on the clock `now_s`.
     valid_from_s = 0.0
     #: When the last confirmed renewal was sent.
     sent_s = 0.0
@@ -118,7 +129,7 @@ class Backoff:
 
     def failed(self, error: ElectionError) -> float:
         """Logs a failed attempt, and returns the pause before the next one in seconds."""
-        level, now = logging.DEBUG, time.monotonic()
+        level, now = logging.DEBUG, now_s()
         if now >= self._warn_at_s:
             level, self._warn_at_s = logging.WARNING, now + self._WARN_EVERY_S
         log.log(level, "%s failed and is being retried: %s", self._activity, str(error))

@@ -13,7 +13,7 @@ import ssl
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from electionlab.client._errors import HandshakeError, UnavailableError
+from ._errors import HandshakeError, UnavailableError
 
 File = str | os.PathLike[str]
 _HOST = r"(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?"

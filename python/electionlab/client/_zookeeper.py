@@ -7,14 +7,14 @@ import importlib.util
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from electionlab.client._election import Callback, Election
-from electionlab.client._errors import NEEDS_KAZOO
-from electionlab.client._service import Service
+from ._election import Callback, Election
+from ._errors import NEEDS_KAZOO
+from ._service import Service
 
 if TYPE_CHECKING:
     import ssl
 
-    from electionlab.client._settings import File
+    from ._settings import File
 
 #: The protocol carries the session timeout as a 32-bit number of milliseconds.
 _MAX_TTL_S = 2_000_000
@@ -87,7 +87,7 @@ class ZooKeeperElection(Election):
         self._settings = dataclasses.replace(self._settings, sasl_options=sasl_options)
 
     def _open(self, on_change: Callable[[], None]) -> Service:
-        from electionlab.client._kazoo import ZooKeeperService
+        from ._kazoo import ZooKeeperService
 
         return ZooKeeperService(self._settings, self.path, self.ttl_s, on_change)
 
