@@ -1,8 +1,13 @@
 """The election itself, which is the same on etcd and on ZooKeeper.
 
-Each campaign has one thread, which joins the queue, renews the lease, waits for its turn and leaves
-the queue again. A lease is never used for a second campaign. So whatever request is lost, a key
-that is no longer wanted is no longer renewed, and blocks the others for at most one TTL.
+Each connected election has one thread, which runs its campaigns in turn: it joins the queue, renews
+the lease, waits for its turn and leaves the queue again. A lease is never used for a second
+campaign. So whatever request is lost, a key that is no longer wanted is no longer renewed, and
+blocks the others for at most one TTL.
+
+This module shares no lock between threads, because a signal handler or a fork can come at any line.
+Where two threads race, each writes its own change first and then reads the other's, so at least one
+of them sees both.
 
 Source: etcd 3.5, client/v3/concurrency; client-go, tools/leaderelection; ZooKeeper Recipes and
 Solutions, Leader Election; Kleppmann, How to do distributed locking, 2016, for the token.
@@ -11,15 +16,17 @@ Solutions, Leader Election; Kleppmann, How to do distributed locking, 2016, for 
 from __future__ import annotations
 
 import abc
+import atexit
 import contextlib
-import inspect
+import itertools
 import math
 import os
 import socket
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, ClassVar, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 from ._errors import (
     ClosedError,
@@ -32,6 +39,16 @@ from ._errors import (
 )
 from ._service import Backoff, Entry, Leader, Service, log, now_s
 from ._settings import File, make_settings, seconds
+from ._waiting import (
+    SLICE_S,
+    Flag,
+    Waits,
+    check_process,
+    in_signal_handler,
+    run,
+    run_async,
+    stay_in,
+)
 
 if TYPE_CHECKING:
     import ssl
@@ -39,29 +56,25 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 T = TypeVar("T")
-Reason = Literal["resigned", "expired", "deleted", "error"]
-Callback = Callable[["Leadership"], object]
+Reason = Literal["resigned", "expired", "deleted", "rival", "forked", "error"]
 
 #: A leader gives up this share of the TTL before the servers can let its lease expire. That allows
 #: for clocks that run at different rates, and gives the leader time to stop its work.
 SAFETY_MARGIN = 0.1
 #: ZooKeeper drops the connection of a client that sends more than 1 MiB.
 MAX_VALUE_BYTES = 1_000_000
-#: Windows delivers Ctrl-C only between waits, so no single wait is longer than this.
-_WAIT_SLICE_S = 0.5
 
 
-def _wait(event: threading.Event, until_s: float = math.inf) -> bool:
-    """Waits for an event until a time on the clock `now_s`, and returns whether it is set."""
-    while not event.is_set() and (left_s := until_s - now_s()) > 0:
-        event.wait(min(left_s, _WAIT_SLICE_S))
-    return event.is_set()
+def _limit_s(timeout_s: float | None) -> float:
+    return math.inf if timeout_s is None else seconds("timeout_s", timeout_s, zero=True)
 
 
-def _deadline(timeout_s: float | None, *, zero: bool = False) -> float:
-    if timeout_s is None:
-        return math.inf
-    return now_s() + seconds("timeout_s", timeout_s, zero=zero)
+def _caller() -> tuple[int, object]:
+    """Returns the current thread's id, and its asyncio task or None."""
+    with contextlib.suppress(KeyError, AttributeError, RuntimeError):
+        # Importing asyncio would slow down the start of programs that do not use it.
+        return threading.get_ident(), sys.modules["asyncio"].current_task()
+    return threading.get_ident(), None
 
 
 def _valid_until_s(entry: Entry) -> float:
@@ -72,7 +85,7 @@ class Lost:
     """Tells whether a leadership has ended. It is read like a `threading.Event`.
 
     Its methods read the clock themselves. So they are right immediately after a pause of the
-    process, and while the client's threads are blocked.
+    process or a sleep of the machine, and while the client's threads are blocked.
     """
 
     def __init__(self, leadership: Leadership) -> None:
@@ -88,7 +101,7 @@ class Lost:
         while not self.is_set():
             if now_s() >= until_s:
                 return False
-            _wait(self._leadership._end_event, min(until_s, self._leadership._until_s))
+            self._leadership._ended.wait(min(until_s, self._leadership._until_s) - now_s())
         return True
 
     def __bool__(self) -> bool:
@@ -115,9 +128,10 @@ class Leadership:
         self._election = election
         self._entry = entry
         self._until_s = _valid_until_s(entry)
-        self._reason: Reason | None = None
-        self._end_event = threading.Event()
-        self._lock = threading.RLock()
+        self._pid = os.getpid()
+        #: Several threads may add a reason at once, and the first one counts.
+        self._reasons: list[Reason] = []
+        self._ended = Flag()
 
     def __repr__(self) -> str:
         return f"Leadership(name={self.name!r}, token={self.token}, reason={self.reason!r})"
@@ -128,10 +142,14 @@ class Leadership:
 
         "resigned" follows `Election.resign` or `Election.close`. "expired" means that the lease
         was not renewed in time. "deleted" means that the servers no longer have the leader's key.
-        "error" means that the servers refused a renewal, and the log says why.
+        "rival" means that a contender of another library has appeared, which ignores this one.
+        "forked" is what a forked child sees, while its parent goes on leading. "error" means an
+        unexpected error, which is in the log.
         """
+        if os.getpid() != self._pid:
+            self._reasons = self._reasons or ["forked"]
         self._update()
-        return self._reason
+        return self._reasons[0] if self._reasons else None
 
     @property
     def remaining_s(self) -> float:
@@ -186,89 +204,145 @@ class Leadership:
 
     def _update(self, end: Reason | None = None, *, until_s: float | None = None) -> None:
         """Ends the leadership if its time is up, and otherwise ends or extends it as asked."""
-        with self._lock:
-            if self._reason is not None:
-                return
-            self._reason = "expired" if now_s() >= self._until_s else end
-            if self._reason is None:
-                self._until_s = until_s or self._until_s
-                return
-        self._end_event.set()
-        report = log.info if self._reason == "resigned" else log.warning
-        report("%s: stopped leading (%s)", self._election._label, self._reason)
+        if self._reasons:
+            return
+        if reason := "expired" if now_s() >= self._until_s else end:
+            self._reasons.append(reason)
+            self._ended.set()
+        elif until_s is not None:
+            self._until_s = until_s
 
 
 class _Campaign:
     """One attempt to become leader, and the leadership that follows it."""
 
-    def __init__(self, election: Election, service: Service, previous: _Campaign | None) -> None:
+    def __init__(self, election: Election, timeout_s: float | None) -> None:
         self.leadership: Leadership | None = None
-        self.error: Exception | None = None
-        #: Why the contender does not lead yet, for the message of a timeout.
-        self.status = "the servers have not answered yet"
-        self.decided = threading.Event()
-        self.withdrawn = threading.Event()
+        #: The thread and the task whose ``with`` block keeps the key, until the block ends.
+        self.block: tuple[int, object] | None = None
+        self.finished = Flag()
         self._election = election
-        self._service = service
-        self._previous_campaign = previous
-        self._change_event = threading.Event()
-        self._release_event = threading.Event()
-        self._finish_event = threading.Event()
-        self._callbacks: list[threading.Thread] = []
-        self._callback_failed = False
-        self._thread = self._new_thread("campaign", self._run)
-        try:
-            self._thread.start()
-        except BaseException:
-            # After Ctrl-C the thread may be running, but nobody would ever stop it.
-            self.withdraw()
-            raise
-
-    def _new_thread(self, name: str, target: Callable[[], None]) -> threading.Thread:
-        # A daemon thread cannot keep a process alive, and leading, after its main thread has died.
-        return threading.Thread(target=target, name=f"electionlab {name}", daemon=True)
+        self._timeout_s = _limit_s(timeout_s)
+        self._worker: _Worker | None = None
+        self._error: Exception | None = None
+        #: Why the contender does not lead yet, for the message of a timeout.
+        self._status = "the servers have not answered yet"
+        self._decided = Flag()
+        self._withdrawn = Flag()
+        self._changed = Flag()
+        self._released = Flag()
 
     @property
     def active(self) -> bool:
         """Whether the contender is waiting or leading."""
-        if self.leadership is not None:
-            return not self.leadership.lost.is_set()
-        return not self.decided.is_set()
+        return not (
+            self._withdrawn.is_set() or self._error or (self.leadership and self.leadership.lost)
+        )
 
-    # --- the campaign's thread --------------------------------------------------------------------
+    # --- the application's threads ----------------------------------------------------------------
 
-    def _run(self) -> None:
+    def win(self) -> Leadership:
+        """Waits until the contender leads, and ends the campaign if that fails."""
         try:
-            if self._previous_campaign is not None:
-                self._previous_campaign.join()
-                if self._previous_campaign._callback_failed:
-                    # A callback that always fails must not make a loop flood the servers.
-                    self.withdrawn.wait(1)
-                self._previous_campaign = None
+            run(self._begin())
+            return self._result()
+        except BaseException:
+            # An outage must not make the caller wait much longer than it asked for.
+            run(self.end(timeout_s=1))
+            raise
+
+    async def win_async(self) -> Leadership:
+        """Like `win`, in a task."""
+        try:
+            await run_async(self._begin())
+            return self._result()
+        except BaseException as error:
+            await run_async(self.end(timeout_s=0 if isinstance(error, GeneratorExit) else 1))
+            raise
+
+    def _begin(self) -> Waits:
+        election = self._election
+        yield from election._connecting()
+        worker = self._worker = election._connected_worker()
+        worker.campaigns.append(self)
+        worker.changed.set()
+        election._check_open()
+        for earlier in itertools.takewhile(lambda other: other is not self, worker.campaigns[:]):
+            if earlier.active:
+                self._worker = None
+                raise ElectionError(
+                    f"{election!r} is already waiting or leading; resign first, or give each "
+                    "contender an object of its own"
+                )
+            # A block that runs for election again has stopped its work, and would wait for itself.
+            earlier.withdraw(block_ended=earlier.block == _caller())
+        yield self._decided, self._timeout_s or election._connect_timeout_s
+        check_process(worker.pid)
+
+    def _result(self) -> Leadership:
+        label = self._election._label
+        self._election._check_open()
+        if not self._decided.is_set():
+            if not self._timeout_s:
+                raise UnavailableError(f"{label} could not join the queue: {self._status}")
+            raise TimeoutError(
+                f"{label} was not elected within {self._timeout_s:g} s: {self._status}"
+            )
+        if self.leadership is None:
+            raise self._error or NotLeaderError(f"{label} resigned while it waited")
+        return self.leadership
+
+    def withdraw(self, *, block_ended: bool = False) -> None:
+        """Ends the campaign, and lets the key be deleted unless a block runs. It never waits."""
+        if block_ended:
+            self.block = None
+        self._withdrawn.set()
+        if self.leadership is not None:
+            self.leadership._update("resigned")
+        if self.block is None:
+            self._released.set()
+        self._decided.set()
+        self._changed.set()
+
+    def end(self, timeout_s: float = math.inf) -> Waits:
+        """Ends the campaign and its block at once, and returns the wait for the key's deletion."""
+        if self._worker is not None and self._worker.pid != os.getpid():
+            return ()
+        self.withdraw(block_ended=True)
+        return self._worker.leaving([self], timeout_s) if self._worker else ()
+
+    # --- the election's thread --------------------------------------------------------------------
+
+    def contend(self, service: Service) -> None:
+        """Runs the whole campaign, with a new entry whenever a waiting one has expired."""
+        try:
             while self.active:
-                with contextlib.closing(
-                    self._service.entry(self._election.name, self._change_event)
-                ) as entry:
+                with contextlib.closing(service.entry(self._election.name, self._changed)) as entry:
                     self._contend(entry)
         except Exception as error:
             self._fail(error)
-        finally:
-            self._finish_event.set()
 
     def _contend(self, entry: Entry) -> None:
+        election, pid = self._election, os.getpid()
         try:
             self._hold_entry(entry)
         except KeyGoneError:
             if self.leadership is not None:
                 self.leadership._update("deleted")
             elif entry.token:
-                log.warning("%s: its key is gone, so it joins again", self._election._label)
+                log.warning("%s: its key is gone, so it joins again", election._label)
         except Exception as error:
             self._fail(error)
+        stay_in(pid)
         if self.leadership is not None:
+            self.leadership._update("resigned")
+            report = log.info if self.leadership.reason == "resigned" else log.warning
+            report("%s: stopped leading (%s)", election._label, self.leadership.reason)
             # Keep the key while the former leader stops its work, for as long as the lease lasts.
-            _wait(self._release_event, entry.valid_from_s + entry.ttl_s)
-        election = self._election
+            self._released.wait(entry.valid_from_s + entry.ttl_s - now_s())
+            stay_in(pid)
+            if self.block is not None:
+                log.warning("%s: its lease ran out before its block ended", election._label)
         try:
             election._retry("leaving the queue", entry.leave, entry.ttl_s or election.ttl_s)
         except ElectionError as error:
@@ -276,19 +350,25 @@ class _Campaign:
 
     def _hold_entry(self, entry: Entry) -> None:
         """Keeps an entry in the queue, until the campaign ends or the lease may have expired."""
-        election = self._election
+        election, pid = self._election, os.getpid()
         backoff = Backoff(f"{election._label}: a request", election._settings.timeout_s)
-        while self.active:
+        while self.active and os.getpid() == pid:
+            if self.leadership is not None and entry.ahead:
+                self.leadership._update("rival")
+                return
             if entry.token and self.leadership is None:
                 if now_s() >= _valid_until_s(entry):
                     log.warning("%s: its lease ran out, so it joins again", election._label)
                     return
-                self.status = f"{len(entry.ahead)} ahead of it in the queue"
+                self._status = f"{len(entry.ahead)} ahead of it in the queue"
                 if not entry.ahead:
                     self._start_leading(entry)
+                elif not self._timeout_s:
+                    raise TimeoutError(f"{election._label} was not elected: {self._status}")
             try:
                 if not entry.token:
                     entry.join()
+                    election._has_joined = True
                     election._report_ttl(entry.ttl_s)
                     if entry.ahead:
                         log.info("%s: waiting, with %d ahead", election._label, len(entry.ahead))
@@ -296,16 +376,20 @@ class _Campaign:
                 elif now_s() >= entry.renew_at_s:
                     entry.renew()
                     self._record_renewal(entry)
-                elif _wait(self._change_event, entry.renew_at_s) and self.active:
-                    self._change_event.clear()
-                    entry.refresh()
+                elif self._changed.wait(entry.renew_at_s - now_s()):
+                    self._changed.clear()
+                    if self.active:
+                        entry.refresh()
                 else:
                     continue
                 backoff.succeeded()
-            except UnavailableError as error:
-                self.status = str(error)
-                self._change_event.set()
-                self.withdrawn.wait(backoff.failed(error))
+            except (UnavailableError, RefusedError) as error:
+                # A permission that has worked before may come back.
+                if isinstance(error, RefusedError) and not election._has_joined:
+                    raise
+                self._status = str(error)
+                self._changed.set()
+                self._withdrawn.wait(backoff.failed(error))
 
     def _record_renewal(self, entry: Entry) -> None:
         if self.leadership is not None:
@@ -314,80 +398,195 @@ class _Campaign:
         log.debug("%s: renewed its lease", self._election._label, extra=extra)
 
     def _start_leading(self, entry: Entry) -> None:
-        with self._election._lock:
-            if self.withdrawn.is_set():
-                return
-            self.leadership = Leadership(self._election, entry)
-            self.decided.set()
-            self._start_callbacks(self.leadership)
-        log.info("%s: started leading with token %d", self._election._label, entry.token)
+        election = self._election
+        election._report_token(entry.token, election._last_token)
+        self.leadership = Leadership(election, entry)
+        if self._withdrawn.is_set():
+            self.leadership._update("resigned")
+        self._decided.set()
+        log.info("%s: started leading with token %d", election._label, entry.token)
 
     def _fail(self, error: Exception) -> None:
-        if self.decided.is_set():
-            log.error("%s: the campaign failed", self._election._label, exc_info=error)
         if self.leadership is not None:
             self.leadership._update("error")
-        self.error = error
-        self.decided.set()
+        if self._decided.is_set():
+            log.error("%s: the campaign failed", self._election._label, exc_info=error)
+        self._error = error
+        self._decided.set()
 
-    # --- callbacks --------------------------------------------------------------------------------
 
-    def _start_callbacks(self, leadership: Leadership) -> None:
-        on_started, on_stopped = self._election._callbacks
-        if on_started is None and on_stopped is None:
+class _Block:
+    """The context manager that `Election.lead` returns."""
+
+    def __init__(self, election: Election, timeout_s: float | None) -> None:
+        self._campaign = _Campaign(election, timeout_s)
+        self._is_used = False
+        self._stack = contextlib.ExitStack()
+
+    def _claim(self) -> _Campaign:
+        if self._is_used:
+            raise ElectionError("the result of lead() serves one block; call lead() again")
+        self._is_used, self._campaign.block = True, _caller()
+        return self._campaign
+
+    def __enter__(self) -> Leadership:
+        return self._claim().win()
+
+    def __exit__(self, *exception: object) -> None:
+        run(self._campaign.end())
+
+    async def __aenter__(self) -> Leadership:
+        leadership = await self._claim().win_async()
+        self._stack.enter_context(_cancelling_at_loss(leadership))
+        return leadership
+
+    async def __aexit__(self, *exception: Any) -> bool:
+        try:
+            return bool(self._stack.__exit__(*exception))
+        finally:
+            # A coroutine that is being destroyed must not wait.
+            await run_async(self._campaign.end(0 if exception[0] is GeneratorExit else math.inf))
+
+
+@contextlib.contextmanager
+def _cancelling_at_loss(leadership: Leadership) -> Iterator[None]:
+    """Cancels the current task when the leadership ends, and catches only that cancellation."""
+    import asyncio
+
+    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    assert task is not None
+    # Python 3.10 does not count cancellations, so it takes two at the same time for one.
+    count = getattr(task, "cancelling", lambda: 0)
+    before, is_inside, is_cancelled = count(), True, False
+
+    def check() -> None:
+        nonlocal timer, is_cancelled
+        timer.cancel()
+        if is_inside and not is_cancelled:
+            if leadership.lost.is_set():
+                is_cancelled = task.cancel()
+            else:
+                timer = loop.call_later(min(SLICE_S, leadership.remaining_s), check)
+
+    timer = loop.call_soon(check)
+    try:
+        with leadership._ended.calling(lambda: loop.call_soon_threadsafe(check)):
+            yield
+    except asyncio.CancelledError:
+        if not is_cancelled or count() > before + 1:
+            raise
+    finally:
+        is_inside = False
+        timer.cancel()
+        if is_cancelled and sys.version_info >= (3, 11):
+            task.uncancel()
+
+
+class _Worker:
+    """The thread that connects an election, runs its campaigns, and closes the connection."""
+
+    service: Service
+
+    def __init__(self, election: Election) -> None:
+        self.pid = os.getpid()
+        #: The campaigns that have not finished, the oldest first.
+        self.campaigns: list[_Campaign] = []
+        self.changed = Flag()
+        self._election = election
+        self._error: Exception | None = None
+        self._connected = Flag()
+        self._finished = Flag()
+        # A daemon thread cannot keep a process alive, and leading, after its main thread has died.
+        self._thread = threading.Thread(target=self._run, name="electionlab election", daemon=True)
+        self._thread.start()
+
+    def _run(self) -> None:
+        election = self._election
+        # The thread registers itself, so that `close` finds it even if Ctrl-C stopped its creator.
+        if _workers.setdefault((self.pid, election), self) is not self:
+            self._connected.set()
             return
+        try:
+            election._check_open()
+            self.service = election._open(election._wake_observers)
+            with contextlib.closing(self.service):
+                election._retry_read(
+                    "connecting", lambda: election._read_leader(self.service), first=True
+                )
+                self._connected.set()
+                self._run_campaigns()
+        except Exception as error:
+            self._error = error
+            if self._connected.is_set():
+                log.exception("%s: closing failed", election._label)
+        finally:
+            del _workers[self.pid, election]
+            self._connected.set()
+            self._finished.set()
 
-        def call(callback: Callback | None) -> None:
-            try:
-                if callback is not None:
-                    callback(leadership)
-            except BaseException:
-                # A leader whose work has failed must not keep the others from doing it.
-                log.exception("%s: a callback failed, so it resigns", self._election._label)
-                self._callback_failed = True
-                self.withdraw()
+    def _run_campaigns(self) -> None:
+        while not self._election._closed.is_set() or self.campaigns:
+            if self.campaigns:
+                self.campaigns[0].contend(self.service)
+                self.campaigns.pop(0).finished.set()
+            else:
+                self.changed.wait()
+                self.changed.clear()
+            stay_in(self.pid)
 
-        def wait_and_stop() -> None:
-            # A short `on_started` returns before `on_stopped` is called. One that does the leader's
-            # work must not delay `on_stopped`, which may be what ends it.
-            starter.join(leadership.ttl_s * SAFETY_MARGIN / 2)
-            leadership.lost.wait()
-            call(on_stopped)
-
-        starter = self._new_thread("on_started_leading", lambda: call(on_started))
-        self._callbacks = [starter, self._new_thread("on_stopped_leading", wait_and_stop)]
-        for thread in self._callbacks:
-            thread.start()
-
-    # --- called by other threads ------------------------------------------------------------------
-
-    def withdraw(self) -> None:
-        """Ends the campaign, waits for the callbacks, and then lets the thread delete the key."""
-        with self._election._lock:
-            self.withdrawn.set()
-            self.decided.set()
-        if self.leadership is not None:
-            self.leadership._update("resigned")
-        self._change_event.set()
-        if self.leadership is not None and threading.current_thread() not in self._callbacks:
-            until_s = now_s() + self.leadership.ttl_s
-            for thread in self._callbacks:
-                thread.join(max(0.0, until_s - now_s()))
-                if thread.is_alive():
-                    log.warning("%s: the thread %r still runs", self._election._label, thread.name)
-        self._release_event.set()
-
-    def join(self, timeout_s: float | None = None) -> None:
-        """Waits until the thread has left the queue and ended."""
-        if _wait(self._finish_event, _deadline(timeout_s)):
+    def connecting(self) -> Waits:
+        """Waits for the first connection, and raises its error."""
+        yield self._connected, math.inf
+        check_process(self.pid)
+        if self._error is not None:
             self._thread.join()
+            raise self._error
+
+    def leaving(self, campaigns: list[_Campaign], timeout_s: float = math.inf) -> Waits:
+        """Waits until campaigns have left the queue, and after `close` until the thread ends."""
+        election = self._election
+        # The block and the deletion can each take one TTL, and each endpoint can time out.
+        requests_s = (len(election._settings.endpoints) + 2) * max(2, election._settings.timeout_s)
+        until_s = now_s() + min(timeout_s, 2 * election._granted_ttl_s + requests_s)
+        for campaign in campaigns:
+            if not self._finished.is_set():
+                yield campaign.finished, until_s - now_s()
+        if election._closed.is_set():
+            yield self._finished, until_s - now_s()
+            if self._finished.is_set():
+                self._thread.join(1)
+
+
+#: The workers by process id and election. A forked child never finds those of its parent, so it
+#: makes connections of its own.
+_workers: dict[tuple[int, Election], _Worker] = {}
+_exiting = Flag()
+
+
+@atexit.register
+def _resign_at_exit() -> None:
+    _exiting.set()
+    waits = []
+    for (pid, election), worker in _workers.copy().items():
+        if pid == os.getpid() and worker.campaigns:
+            election._closed.set()
+            running = {thread.ident for thread in threading.enumerate()} - {threading.get_ident()}
+            for campaign in worker.campaigns[:]:
+                block = campaign.block
+                campaign.withdraw(block_ended=block is None or block[0] not in running)
+            waits.append(election._close())
+    run(itertools.chain(*waits))
 
 
 class Election(abc.ABC):
     """One contender in one election. Create an `EtcdElection` or a `ZooKeeperElection`.
 
-    Use it in a ``with`` statement, which calls `connect` and `close`. Any thread may call any
-    method, but the object runs only one campaign at a time.
+    Use it in a ``with`` or ``async with`` statement, which calls `connect` and `close`. Any thread
+    may call any method, but the object runs only one campaign at a time. A normal exit of the
+    interpreter resigns.
+
+    A forked child inherits neither the leadership nor the place in the queue. If it uses the
+    object, it is a separate contender with connections of its own.
 
     Args:
         endpoints: The servers as "host:port", in a list or separated by commas. If one fails, the
@@ -399,10 +598,6 @@ class Election(abc.ABC):
         ttl_s: The TTL of the lease, or the session timeout, in seconds. A crashed leader is
             replaced after about this time. If the servers grant another value, the client uses
             that one and logs a warning.
-        on_started_leading: Called with the `Leadership` when it starts, in a thread of its own. It
-            may do the leader's work until ``leadership.lost`` is set. If it raises, the error is
-            logged, the leader resigns, and its next campaign starts a second late.
-        on_stopped_leading: Called with the `Leadership` when it ends, in another thread.
         user: The user of etcd, or of ZooKeeper's digest scheme.
         password: That user's password.
         ca_file: A PEM file of the authorities that may sign the servers' certificates. The default
@@ -427,8 +622,6 @@ class Election(abc.ABC):
         *,
         name: str | None = None,
         ttl_s: float = 10,
-        on_started_leading: Callback | None = None,
-        on_stopped_leading: Callback | None = None,
         user: str | None = None,
         password: str | None = None,
         ca_file: File | None = None,
@@ -441,13 +634,9 @@ class Election(abc.ABC):
         self._check_key("path", self.path)
         if name is not None and not (isinstance(name, str) and 0 < len(name) <= 1000):
             raise ValueError(f"name={name!r}: must be a string of 1 to 1,000 characters")
-        self.name = name or f"{socket.gethostname()}-{os.getpid()}"
+        self._name = name
         self.ttl_s = self._check_ttl(seconds("ttl_s", ttl_s))
         self._connect_timeout_s = seconds("connect_timeout_s", connect_timeout_s)
-        self._callbacks = (
-            _check_callback("on_started_leading", on_started_leading),
-            _check_callback("on_stopped_leading", on_stopped_leading),
-        )
         self._settings = make_settings(
             endpoints,
             self._schemes,
@@ -460,14 +649,20 @@ class Election(abc.ABC):
             key_file=key_file,
             ssl_context=ssl_context,
         )
-        self._label = f"{self.name} in {self.path}"
         self._granted_ttl_s = self.ttl_s
-        self._service: Service | None = None
-        self._campaign: _Campaign | None = None
-        self._observers: set[threading.Event] = set()
-        self._close_event = threading.Event()
-        self._lock = threading.RLock()
-        self._connect_lock = threading.RLock()
+        self._last_token = 0
+        self._has_joined = False
+        self._observers: set[Flag] = set()
+        self._closed = Flag()
+
+    @property
+    def name(self) -> str:
+        """What `leader` calls this contender."""
+        return self._name or f"{socket.gethostname()}-{os.getpid()}"
+
+    @property
+    def _label(self) -> str:
+        return f"{self.name} in {self.path}"
 
     def __repr__(self) -> str:
         endpoints = ",".join(map(str, self._settings.endpoints))
@@ -502,40 +697,68 @@ class Election(abc.ABC):
         return self
 
     def _connected_service(self) -> Service:
-        with self._connect_lock:
+        run(self._connecting())
+        return self._connected_worker().service
+
+    def _connecting(self) -> Waits:
+        # Of several threads that start a worker at once, all but one find another's registered.
+        while True:
             self._check_open()
-            if self._service is None:
-                service = self._open(self._wake_observers)
-                try:
-                    self._retry_read("connecting", service.leader, first=True)
-                except BaseException:
-                    service.close()
-                    raise
-                self._service = service
-            return self._service
+            worker = _workers.get((os.getpid(), self)) or _Worker(self)
+            yield from worker.connecting()
+            if _workers.get((os.getpid(), self)) is worker:
+                return
+
+    def _connected_worker(self) -> _Worker:
+        worker = _workers.get((os.getpid(), self))
+        self._check_open()
+        assert worker is not None
+        return worker
 
     def close(self) -> None:
         """Resigns, ends all iterators of `observe`, and stops all threads and connections.
 
-        It takes a few round trips, or about one TTL if no server answers. Calling it again does
-        nothing.
+        It waits as `resign` does, so it is also safe in a signal handler and in a block of `lead`.
+        It may be called more than once.
         """
-        with self._lock:
-            self._close_event.set()
+        run(self._close())
+
+    def _close(self, *, in_task: bool = False) -> Waits:
+        self._closed.set()
         self._wake_observers()
-        self.resign()
-        with self._connect_lock:
-            if self._service is not None:
-                self._service.close()
+        return self._resign(in_task=in_task)
 
     def __enter__(self) -> Self:
-        return self.connect()
+        with self._closing_if_interrupted():
+            return self.connect()
 
     def __exit__(self, *exception: object) -> None:
         self.close()
 
+    async def __aenter__(self) -> Self:
+        with self._closing_if_interrupted():
+            await run_async(self._connecting())
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        waits = self._close(in_task=True)
+        if exception[0] is not GeneratorExit:
+            await run_async(waits)
+
+    @contextlib.contextmanager
+    def _closing_if_interrupted(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            # The thread would go on connecting, and no end of a block would stop it.
+            if not isinstance(error, ElectionError):
+                self._close()
+            raise
+
     def _check_open(self) -> None:
-        if self._close_event.is_set():
+        if self._closed.is_set():
+            if _exiting.is_set() and threading.current_thread().daemon:
+                raise SystemExit  # It ends a daemon thread's loop without a traceback.
             raise ClosedError(f"{self!r} is closed")
 
     # --- running for election ---------------------------------------------------------------------
@@ -543,80 +766,73 @@ class Election(abc.ABC):
     def campaign(self, timeout_s: float | None = None) -> Leadership:
         """Joins the queue of contenders, and waits until this one leads.
 
-        Outages are retried and logged. A contender whose lease ends while it waits joins the queue
-        again at the end. If this method raises, the contender has left the queue, or is still
-        trying to leave it in the background.
+        Outages are retried and logged, and so are refusals once this object has been in the queue.
+        A contender whose lease ends while it waits joins the queue again at the end. If this method
+        raises, the contender has left the queue, or is still trying to leave it in the background.
 
         Args:
             timeout_s: The longest wait in seconds, from when the first connection has been made.
-                By default there is no limit.
+                By default there is no limit. 0 tries once, and gives up if somebody is ahead.
 
         Returns:
             The leadership, which lasts until it is lost or `resign` is called.
 
         Raises:
             TimeoutError: The contender was not elected in time. The message says why.
+            UnavailableError: With ``timeout_s=0``, it could not join within ``connect_timeout_s``.
             RefusedError: The servers do not allow this user to write below the path.
             NotLeaderError: Another thread called `resign`.
             ClosedError: Another thread called `close`.
             ElectionError: This object is already waiting or leading, or `connect` failed.
         """
-        return self._win_campaign(timeout_s)[1]
+        return _Campaign(self, timeout_s).win()
 
-    def _win_campaign(self, timeout_s: float | None) -> tuple[_Campaign, Leadership]:
-        _deadline(timeout_s)
-        service = self._connected_service()
-        until_s = _deadline(timeout_s)
-        previous = self._campaign
-        if previous is not None and not previous.active:
-            previous.withdraw()
-        with self._lock:
-            self._check_open()
-            if self._campaign is not None and self._campaign.active:
-                raise ElectionError(
-                    f"{self!r} is already waiting or leading; resign first, or give each contender "
-                    "an object of its own"
-                )
-            campaign = self._campaign = _Campaign(self, service, self._campaign)
-        try:
-            if not _wait(campaign.decided, until_s):
-                raise TimeoutError(
-                    f"{self._label} was not elected within {timeout_s:g} s: {campaign.status}"
-                )
-            self._check_open()
-            if campaign.leadership is None:
-                raise campaign.error or NotLeaderError(f"{self._label} resigned while it waited")
-        except BaseException:
-            campaign.withdraw()
-            # An outage must not make the caller wait much longer than it asked for.
-            campaign.join(timeout_s=1)
-            raise
-        return campaign, campaign.leadership
+    def lead(self, timeout_s: float | None = None) -> _Block:
+        """Calls `campaign` at the start of a ``with`` or ``async with`` block, and then resigns.
 
-    @contextlib.contextmanager
-    def lead(self, timeout_s: float | None = None) -> Iterator[Leadership]:
-        """Calls `campaign` at the start of a ``with`` block, and `resign` at its end.
+        A ``with`` block is not interrupted when the leadership is lost, so it must check
+        ``leadership.lost``. An ``async with`` block is cancelled and left without an error, and
+        ``leadership.reason`` says why. A cancellation from elsewhere passes through, except on
+        Python 3.10 if the leadership is lost too. Waiting takes no thread of the loop's pool.
 
-        The block is not interrupted when the leadership is lost, so it must check
-        ``leadership.lost``. The argument and the errors are those of `campaign`.
+        The argument and the errors are those of `campaign`.
         """
-        campaign, leadership = self._win_campaign(timeout_s)
-        try:
-            yield leadership
-        finally:
-            campaign.withdraw()
-            campaign.join()
+        return _Block(self, timeout_s)
 
     def resign(self) -> None:
-        """Steps down or leaves the queue, so that the next contender can lead at once.
+        """Steps down or leaves the queue, so that the next contender can lead.
 
-        It sets ``leadership.lost``, waits up to one TTL for the callbacks to return, and then
-        deletes this contender's key. If no server answers for one TTL, it logs a warning and leaves
-        the key to expire. A contender that neither waits nor leads has nothing to do.
+        It sets ``leadership.lost`` at once and stops renewing the lease. The key is deleted when
+        the block of `lead`, if there is one, has ended, or when the lease runs out. If no server
+        answers for one TTL, the client logs a warning and leaves the key to expire.
+
+        The call waits for all this, except in a signal handler and in the thread of the block,
+        where it returns at once. A contender that neither waits nor leads has nothing to do.
         """
-        if (campaign := self._campaign) is not None:
+        run(self._resign())
+
+    def _resign(self, *, in_task: bool = False) -> Waits:
+        """Withdraws at once, and returns the waits that are safe for the caller."""
+        if (worker := _workers.get((os.getpid(), self))) is None:
+            return ()
+        campaigns = worker.campaigns[:]
+        blocks = [block for campaign in campaigns if (block := campaign.block)]
+        for campaign in campaigns:
             campaign.withdraw()
-            campaign.join()
+        worker.changed.set()
+        # A task that awaits lets the blocks of its thread's other tasks end.
+        is_own = _caller() in blocks if in_task else threading.get_ident() in dict(blocks)
+        return () if is_own or in_signal_handler() else worker.leaving(campaigns)
+
+    def _report_token(self, token: int, earlier: int) -> None:
+        """Notes a leader's token. ``earlier`` is the last one from before it was read."""
+        self._last_token = token if token < earlier else max(token, self._last_token)
+        if token < earlier:
+            log.warning(
+                "%s: the token fell from %d to %d, so the servers may have lost data; a resource "
+                "that has seen the higher token will refuse the new leader",
+                *(self._label, earlier, token),
+            )
 
     def _report_ttl(self, granted_s: float) -> None:
         if not math.isclose(granted_s, self._granted_ttl_s, abs_tol=0.002):
@@ -637,7 +853,14 @@ class Election(abc.ABC):
         Raises:
             UnavailableError: No endpoint answered within ``connect_timeout_s``.
         """
-        return self._retry_read("reading the leader", self._connected_service().leader)
+        service = self._connected_service()
+        return self._retry_read("reading the leader", lambda: self._read_leader(service))
+
+    def _read_leader(self, service: Service, *, watch: bool = False) -> Leader | None:
+        earlier = self._last_token
+        if (leader := service.leader(watch=watch)) is not None:
+            self._report_token(leader.token, earlier)
+        return leader
 
     def get(self, key: str) -> bytes | None:
         """Reads a value that `Leadership.put` wrote, or returns None if the key does not exist.
@@ -662,34 +885,35 @@ class Election(abc.ABC):
         Raises:
             UnavailableError: The time ended before the servers had answered even once.
         """
-        _deadline(timeout_s, zero=True)
-        return self._observe(self._connected_service(), _deadline(timeout_s, zero=True))
+        limit_s = _limit_s(timeout_s)
+        return self._observe(self._connected_service(), now_s() + limit_s, os.getpid())
 
-    def _observe(self, service: Service, until_s: float) -> Iterator[Leader | None]:
-        changed = threading.Event()
+    def _observe(self, service: Service, until_s: float, pid: int) -> Iterator[Leader | None]:
+        changed = Flag()
         backoff = Backoff(f"{self._label}: observing", self._settings.timeout_s)
         seen: list[Leader | None] = []
         self._observers.add(changed)
         try:
             while True:
+                check_process(pid)
                 changed.clear()
-                if self._close_event.is_set():
+                if self._closed.is_set():
                     return
                 try:
-                    leader = service.leader(watch=True)
+                    leader = self._read_leader(service, watch=True)
                 except ClosedError:
                     return
-                except UnavailableError as error:
+                except (UnavailableError, RefusedError) as error:
                     if not seen and now_s() >= until_s:
                         raise
-                    self._close_event.wait(backoff.failed(error))
+                    self._closed.wait(backoff.failed(error))
                 else:
                     backoff.succeeded()
                     if seen != [leader]:
                         seen = [leader]
                         yield leader
                     # Read again now and then, because a watch is also silent if its connection is.
-                    _wait(changed, min(until_s, now_s() + self.ttl_s / 3))
+                    changed.wait(min(until_s - now_s(), self.ttl_s / 3))
                 if seen and now_s() >= until_s:
                     return
         finally:
@@ -704,7 +928,7 @@ class Election(abc.ABC):
     def _retry_read(self, activity: str, attempt: Callable[[], T], *, first: bool = False) -> T:
         try:
             return self._retry(
-                activity, attempt, self._connect_timeout_s, stop=self._close_event.wait, first=first
+                activity, attempt, self._connect_timeout_s, stop=self._closed.wait, first=first
             )
         except UnavailableError:
             self._check_open()
@@ -743,20 +967,3 @@ class Election(abc.ABC):
             else:
                 backoff.succeeded()
                 return result
-
-
-def _check_callback(parameter: str, callback: Callback | None) -> Callback | None:
-    fits = not inspect.iscoroutinefunction(callback)
-    try:
-        # Otherwise a wrong `on_stopped_leading` would fail only when it is needed.
-        inspect.signature(callback).bind(None)  # type: ignore[arg-type]
-    except TypeError:
-        fits = False
-    except ValueError:
-        pass  # Some built-in functions have no signature.
-    if callback is not None and not fits:
-        raise ValueError(
-            f"{parameter}={callback!r}: must be a function that takes the leadership, and not an "
-            "async one"
-        )
-    return callback

@@ -23,9 +23,9 @@ log = logging.getLogger("electionlab.client")
 def now_s() -> float:
     """Reads a monotonic clock that also runs while the machine sleeps, as the lease does."""
     # `time.monotonic` stops during sleep on Linux and macOS, but not on Windows.
-    if sys.platform == "linux":
+    if sys.platform == "linux":  # noqa: TID251
         return time.clock_gettime(time.CLOCK_BOOTTIME)
-    if sys.platform == "darwin":
+    if sys.platform == "darwin":  # noqa: TID251
         return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
     return time.monotonic()
 

@@ -7,7 +7,7 @@ import importlib.util
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ._election import Callback, Election
+from ._election import Election
 from ._errors import NEEDS_KAZOO
 from ._service import Service
 
@@ -45,8 +45,6 @@ class ZooKeeperElection(Election):
         *,
         name: str | None = None,
         ttl_s: float = 10,
-        on_started_leading: Callback | None = None,
-        on_stopped_leading: Callback | None = None,
         user: str | None = None,
         password: str | None = None,
         sasl_options: Mapping[str, Any] | None = None,
@@ -61,8 +59,6 @@ class ZooKeeperElection(Election):
             path,
             name=name,
             ttl_s=ttl_s,
-            on_started_leading=on_started_leading,
-            on_stopped_leading=on_stopped_leading,
             user=user,
             password=password,
             ca_file=ca_file,

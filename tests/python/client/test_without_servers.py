@@ -74,9 +74,6 @@ def test_endpoints_are_a_string_or_a_list(kind: type[Election], endpoints: Any, 
     assert repr(shown) in repr(kind(endpoints, "/jobs"))
 
 
-async def coroutine(leadership: object) -> None: ...
-
-
 @pytest.mark.parametrize(
     ("parameter", "values"),
     [
@@ -89,8 +86,6 @@ async def coroutine(leadership: object) -> None: ...
         ("name", ["", 7, b"a", "a" * 1001]),
         ("ttl_s", [0, -1, math.nan, math.inf, 1e12, "10", None, True]),
         ("connect_timeout_s", [0, -1, None]),
-        ("on_started_leading", ["work", coroutine, lambda: None]),
-        ("on_stopped_leading", [7, coroutine, lambda first, second: None]),
         ("user", ["without a password"]),
         ("password", ["without a user"]),
         ("ca_file", ["missing.pem", __file__, ""]),
