@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import dataclasses
+import functools
 import gc
 import itertools
 import logging
@@ -20,9 +21,11 @@ import socketserver
 import ssl
 import subprocess
 import sys
+import textwrap
 import threading
 import time
 import traceback
+import types
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -47,6 +50,7 @@ from electionlab.client import (
     UnavailableError,
     ZooKeeperElection,
 )
+from electionlab.client._service import now_s
 from tests.servers.external import (
     PASSWORD,
     Certificate,
@@ -273,11 +277,11 @@ def new(nothing_leaks: None) -> Iterator[Contenders]:
 
 def wait_for_renewal(records: Records, leadership: Leadership) -> None:
     """Waits until the only contender has made a renewal that began after this call."""
-    now_s = time.monotonic()
+    began_s = now_s()
     wait_until(
         lambda: (
             leadership.lost.is_set()
-            or any(getattr(record, "renewal_sent_s", 0) > now_s for record in records)
+            or any(getattr(record, "renewal_sent_s", 0) > began_s for record in records)
         ),
         "the lease is renewed",
     )
@@ -449,7 +453,7 @@ def test_ctrl_c_leaves_the_queue(server: Server, new: Contenders) -> None:
 def test_ctrl_c_while_the_campaign_starts_leaves_no_leader_behind(
     server: Server, new: Contenders, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    election, started, start = new(server).connect(), [], threading.Thread.start
+    election, started, start = new(server), [], threading.Thread.start
 
     def start_and_interrupt(thread: threading.Thread) -> None:
         monkeypatch.undo()
@@ -460,8 +464,9 @@ def test_ctrl_c_while_the_campaign_starts_leaves_no_leader_behind(
     monkeypatch.setattr(threading.Thread, "start", start_and_interrupt)
     with pytest.raises(KeyboardInterrupt):
         election.campaign()
-    wait_until(lambda: not started[0].is_alive(), "the campaign has ended")
     assert election.leader() is None
+    election.close()
+    wait_until(lambda: not started[0].is_alive(), "the thread has ended")
 
 
 def test_a_signal_handler_may_close(server: Server, new: Contenders) -> None:
@@ -475,29 +480,11 @@ def test_a_signal_handler_may_close(server: Server, new: Contenders) -> None:
     assert len(server.keys(new.path)) == 1
 
 
-def test_asyncio_leads_and_cancels_a_waiter(server: Server, new: Contenders) -> None:
-    async def serve(election: Election, elected: asyncio.Event) -> None:
-        try:
-            leadership = await asyncio.to_thread(election.campaign)
-            elected.set()
-            await asyncio.to_thread(leadership.lost.wait)
-        finally:
-            await asyncio.to_thread(election.close)
-
-    async def main() -> None:
-        elected, never = asyncio.Event(), asyncio.Event()
-        leader = asyncio.create_task(serve(new(server), elected))
-        await elected.wait()
-        waiter = asyncio.create_task(serve(new(server, "b"), never))
-        await asyncio.to_thread(wait_until, lambda: len(server.keys(new.path)) == 2, "b waits")
-        for task in (waiter, leader):
-            task.cancel()
-            with pytest.raises(asyncio.CancelledError):
-                await task
-        assert not never.is_set()
-
-    asyncio.run(main())  # It would never return if a thread were still blocked.
-    assert server.keys(new.path) == []
+def test_a_timeout_of_zero_tries_once(server: Server, new: Contenders) -> None:
+    a, b = new(server), new(server, "b")
+    with a.lead(timeout_s=0), pytest.raises(TimeoutError):
+        b.campaign(timeout_s=0)
+    assert b.campaign(timeout_s=0).reason is None
 
 
 def test_an_observer_sees_each_leader_and_never_runs(server: Server, new: Contenders) -> None:
@@ -516,88 +503,267 @@ def test_an_observer_sees_each_leader_and_never_runs(server: Server, new: Conten
     assert next(changes) is None
 
 
-# --- Callbacks ------------------------------------------------------------------------------------
+# --- The leadership and its block -----------------------------------------------------------------
 
 
-def test_the_next_leader_starts_after_the_callbacks_have_returned(
-    server: Server, new: Contenders
+@pytest.mark.parametrize("method", ["resign", "close"])
+@pytest.mark.parametrize("caller", ["block", "other thread"])
+def test_the_next_leader_starts_after_the_block_has_ended(
+    server: Server, new: Contenders, method: str, caller: str
 ) -> None:
-    events, stopped, may_return = [], threading.Event(), threading.Event()
-
-    def work(leadership: Leadership) -> None:
-        events.append(("started", leadership))
-        may_return.wait(DEADLINE_S)
-
-    def stop(leadership: Leadership) -> None:
-        events.append((leadership.reason, leadership))
-        stopped.set()
-
-    a = new(server, on_started_leading=work, on_stopped_leading=stop, ttl_s=20)
-    leadership = a.campaign()
-    second = new.queue(server, new(server, "b"))
-    resigned = new.background(a.resign)
-    assert stopped.wait(DEADLINE_S)
-    assert a.leader() == ("a", leadership.token)
-    assert not resigned.done()
-    may_return.set()
-    second.result(DEADLINE_S)
-    assert events == [("started", leadership), ("resigned", leadership)]
+    a, b = new(server), new(server, "b")
+    with a.lead() as leadership:
+        calls = [new.queue(server, b)]
+        if caller == "block":
+            getattr(a, method)()
+        else:
+            calls.append(new.background(getattr(a, method)))
+        assert leadership.lost.wait(DEADLINE_S)
+        time.sleep(0.1)
+        assert b.leader() == ("a", leadership.token)
+        assert not any(call.done() for call in calls)
+    for call in calls:
+        call.result(DEADLINE_S)
 
 
-def test_a_callback_that_never_returns_blocks_neither_renewals_nor_close(
+@etcd_only
+def test_a_block_that_never_ends_keeps_the_key_only_for_its_lease(
     server: Server, new: Contenders, records: Records
 ) -> None:
-    threads, may_return = [], threading.Event()
+    election = new(server, ttl_s=2)
+    with election.lead():
+        new.background(election.close).result(DEADLINE_S)
+        assert server.keys(new.path) == []
+    assert messages(records, logging.WARNING)
 
-    def hang(leadership: Leadership) -> None:
-        threads.append(threading.current_thread())
-        may_return.wait()
 
-    election = new(server, on_started_leading=hang, ttl_s=3)
-    wait_for_renewal(records, election.campaign())
-    election.close()
+@etcd_only
+def test_a_handler_may_close_while_any_lock_is_held(server: Server, new: Contenders) -> None:
+    """The signal comes after each built-in call of the client, the log and `threading`."""
+
+    def is_interrupted_at(step: int) -> bool:
+        election, steps = new(server), itertools.count()
+        signal.signal(signal.SIGINT, lambda *_: election.close())
+
+        def interrupt(frame: Any, event: str, _: object) -> None:
+            package = frame.f_globals.get("__name__", "").partition(".")[0]
+            is_step = event == "c_return" and package in ("electionlab", "logging", "threading")
+            if is_step and next(steps) == step:
+                signal.raise_signal(signal.SIGINT)
+
+        sys.setprofile(interrupt)
+        try:
+            with contextlib.suppress(ClosedError):
+                election.campaign().lost.is_set()
+                logging.getLogger("electionlab").info("a step")
+                election.leader()
+        finally:
+            sys.setprofile(None)
+        election.close()
+        return next(steps) > step
+
+    with ctrl_c_raises():
+        assert len(list(itertools.takewhile(is_interrupted_at, itertools.count()))) > 50
     assert server.keys(new.path) == []
-    assert any("on_started_leading" in text for text in messages(records, logging.WARNING))
-    may_return.set()
-    threads[0].join()
 
 
-@pytest.mark.parametrize("action", ["raise", "exit", "resign", "close"])
-def test_a_callback_may_end_the_leadership(
-    server: Server, new: Contenders, records: Records, action: str
+@etcd_only
+@pytest.mark.skipif(not hasattr(time, "CLOCK_BOOTTIME"), reason="it simulates Linux's clocks")
+def test_a_leader_knows_of_its_loss_when_its_machine_wakes(
+    server: Server, new: Contenders, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    threads, reasons = [], []
-
-    def end(leadership: Leadership) -> None:
-        threads.append(threading.current_thread())
-        if action in ("raise", "exit"):
-            raise ZeroDivisionError if action == "raise" else SystemExit
-        getattr(election, action)()
-
-    def stop(leadership: Leadership) -> None:
-        reasons.append(leadership.reason)
-        end(leadership)
-
-    election = new(server, on_started_leading=end, on_stopped_leading=stop)
-    with contextlib.suppress(ClosedError):
-        election.campaign()
-    new(server, "b").campaign(DEADLINE_S)
-    wait_until(lambda: len(threads) == 2 and not any(t.is_alive() for t in threads), "both return")
-    assert reasons == ["resigned"]
-    assert len(messages(records, logging.ERROR)) == (2 if action in ("raise", "exit") else 0)
+    leadership, read = new(server).campaign(), time.clock_gettime
+    waiting = new.background(leadership.lost.wait)
+    monkeypatch.setattr(
+        time,
+        "clock_gettime",
+        lambda clock: read(clock) + LONG_TTL_S * (clock == time.CLOCK_BOOTTIME),
+    )
+    assert waiting.result(DEADLINE_S)
+    assert leadership.reason == "expired"
 
 
-def test_a_callback_may_campaign_again(server: Server, new: Contenders) -> None:
-    leaderships = []
+@etcd_only
+def test_a_token_that_falls_is_reported_once(
+    server: Server, new: Contenders, records: Records
+) -> None:
+    election = new(server)
+    for seen, warnings in ((0, 0), (10**9, 1)):
+        election._last_token = seen  # As if the servers had been restored from a snapshot.
+        for _ in range(2):
+            with election.lead():
+                election.leader()
+        assert len(messages(records, logging.WARNING)) == warnings
 
-    def again(leadership: Leadership) -> None:
-        if leadership.reason == "deleted":
-            leaderships.append(election.campaign())
 
-    election = new(server, on_stopped_leading=again)
-    first = election.campaign()
-    server.delete(*server.keys(new.path))
-    assert wait_until(lambda: leaderships, "it leads again")[0].token > first.token
+@etcd_only
+def test_a_permission_that_is_withdrawn_for_a_while_is_retried(
+    secure: Server, new: Contenders, records: Records
+) -> None:
+    path = f"/withdrawn{new.path}"
+    grant = ("role", "grant-permission", "tests", "readwrite", path, "--prefix")
+    secure.run(*grant)
+    election = new(secure, path=path)
+    election.campaign()
+    election.resign()
+    secure.run("role", "revoke-permission", "tests", path, "--prefix")
+    records.clear()
+    waiter = new.background(election.campaign)
+    wait_until(lambda: messages(records, logging.WARNING), "it is refused")
+    secure.run(*grant)
+    assert waiter.result(DEADLINE_S).reason is None
+
+
+# --- asyncio --------------------------------------------------------------------------------------
+
+
+def test_a_loss_cancels_only_the_async_block(server: Server, new: Contenders) -> None:
+    async def main() -> None:
+        async with new(server) as election:
+            async with election.lead() as leadership:
+                server.delete(*server.keys(new.path))
+                await asyncio.Event().wait()
+            assert leadership.reason == "deleted"
+            async with election.lead() as leadership:
+                election.resign()  # The block ends before the cancellation can come.
+            async with election.lead() as leadership:
+                try:
+                    election.close()
+                    await asyncio.Event().wait()
+                finally:
+                    await asyncio.sleep(0.15)
+                    keys = server.keys(new.path)
+            assert len(keys) == 1
+        assert sys.version_info < (3, 11) or not asyncio.current_task().cancelling()
+
+    asyncio.run(main())
+    assert server.keys(new.path) == []
+
+
+@etcd_only
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="it does not count cancellations")
+def test_a_loss_does_not_hide_another_cancellation(server: Server, new: Contenders) -> None:
+    async def main() -> None:
+        async with new(server) as election, election.lead():
+            try:
+                election.resign()
+                await asyncio.Event().wait()
+            finally:
+                asyncio.current_task().cancel()
+                await asyncio.sleep(0)
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main())
+
+
+def test_a_task_needs_no_pool_and_may_be_cancelled_at_each_await(
+    server: Server, new: Contenders
+) -> None:
+    async def serve(election: Election) -> None:
+        async with election, election.lead():
+            await asyncio.sleep(0)
+
+    @types.coroutine
+    def cancelling_from(step: int, election: Election) -> Iterator[Any]:
+        work = serve(election)
+        resume = functools.partial(work.send, None)
+        with contextlib.suppress(StopIteration):
+            for count in itertools.count():
+                awaited = resume()
+                if count >= step:
+                    asyncio.current_task().cancel()
+                try:
+                    yield awaited
+                except asyncio.CancelledError as error:
+                    resume = functools.partial(work.throw, error)
+        assert count <= step, "a cancellation was swallowed"
+
+    async def main(step: int) -> None:
+        asyncio.get_running_loop().run_in_executor = None
+        await cancelling_from(step, new(server))
+
+    threads = set(threading.enumerate())
+    for step in range(6):
+        with contextlib.suppress(asyncio.CancelledError):
+            asyncio.run(main(step))
+        wait_until(lambda: set(threading.enumerate()) <= threads, "the election has closed")
+    assert server.keys(new.path) == []
+
+
+# --- Forks and exits ------------------------------------------------------------------------------
+
+
+def run_program(server: Server, new: Contenders, code: str) -> None:
+    """Runs code that has an ``election``. It must end quietly, and leave no key."""
+    start = f"""
+import os, sys, threading
+from electionlab.client import *
+election = {server.kind.__name__}({server.endpoint!r}, {new.path!r}, ttl_s=60)
+"""
+    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", start + textwrap.dedent(code)]
+    result = subprocess.run(
+        command, capture_output=True, text=True, timeout=DEADLINE_S, check=False
+    )
+    assert (result.returncode, result.stderr) == (0, "")
+    assert server.keys(new.path) == []
+
+
+def test_forked_children_never_lead_and_leave_their_parent_alone(
+    server: Server, new: Contenders
+) -> None:
+    code = """
+    import psutil
+    with election, election.lead() as leadership:
+        changes = election.observe()
+        next(changes)
+        for i in range(4):
+            leadership.put(f"{election.path}-{i}", str(i))
+        for i in range(4):
+            if os.fork() == 0:
+                assert leadership.lost.wait() and leadership.reason == "forked"
+                assert not [link for link in psutil.Process().net_connections() if link.raddr]
+                assert election.name != leadership.name
+                for _ in range(10):
+                    assert election.get(f"{election.path}-{i}") == b"%d" % i
+                for call in (lambda: leadership.put("/tests/x", ""), lambda: next(changes)):
+                    try:
+                        sys.exit(f"it returned {call()}")
+                    except ElectionError as error:
+                        assert "fork" in str(error)
+                try:
+                    sys.exit(election.campaign(timeout_s=0))
+                except TimeoutError:
+                    sys.exit()
+        assert [os.wait()[1] for _ in range(4)] == [0] * 4
+        leadership.put(f"{election.path}-0", "it still leads")
+    """
+    run_program(server, new, code)
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        "election.campaign()",
+        "election.lead().__enter__()",
+        "threading.Thread(target=serve, daemon=True).start(); elected.wait()",
+    ],
+    ids=["no block", "open block", "daemon thread"],
+)
+def test_a_normal_exit_resigns(server: Server, new: Contenders, start: str) -> None:
+    code = f"""
+    import atexit
+    elected = threading.Event()
+    def serve():
+        while True:
+            with election.lead() as leadership:
+                elected.set()
+                leadership.lost.wait()
+    {start}
+    def refuse(thread):
+        raise RuntimeError("Python 3.12 starts no thread at exit")
+    atexit.register(setattr, threading.Thread, "start", refuse)
+    """
+    run_program(server, new, code)
 
 
 # --- Other writers --------------------------------------------------------------------------------

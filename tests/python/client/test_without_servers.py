@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
+import signal
 import socket
 import ssl
 import subprocess
@@ -19,7 +20,8 @@ import pytest
 
 from electionlab import client
 from electionlab.client import ClosedError, Election, EtcdElection, ZooKeeperElection
-from tests.waiting import DEADLINE_S, wait_until
+from electionlab.client._waiting import in_signal_handler
+from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
 
 pytestmark = pytest.mark.needs("threads")
 
@@ -186,3 +188,15 @@ def test_close_ends_a_first_connection(
         election.close()
         with pytest.raises(ClosedError):
             connecting.result(DEADLINE_S)
+
+
+def test_a_signal_handler_is_told_from_other_callers() -> None:
+    seen = [in_signal_handler()]
+    with ctrl_c_raises():
+        for handler in (
+            lambda *_: seen.append(in_signal_handler()),
+            lambda number, frame: seen.append(in_signal_handler()),
+        ):
+            signal.signal(signal.SIGINT, handler)
+            signal.raise_signal(signal.SIGINT)
+    assert seen == [False, True, True]
