@@ -1122,7 +1122,7 @@ def test_an_expired_token_is_replaced(secure: Server, new: Contenders, records: 
     changes = observer.observe(DEADLINE_S)
     assert next(changes) is None
     change = new.background(next, changes)
-    watch = observer._service._watch
+    watch = observer._connected_service()._watch
     wait_until(lambda: watch.stream, "the watch is open")
     expire_tokens()
     watch.interrupt()
@@ -1191,7 +1191,7 @@ def test_a_new_session_does_not_renew_the_znode_of_the_old_one(
     session = leadership._entry._session
     session._client._connection.sasl_options["password"] = WRONG_PASSWORD
     session.link.shutdown(socket.SHUT_RDWR)
-    failed_s = time.monotonic()
+    failed_s = now_s()
     assert leadership.lost.wait(DEADLINE_S)
     assert all(getattr(record, "renewal_sent_s", 0) < failed_s for record in records)
     assert election.campaign(DEADLINE_S).token > leadership.token

@@ -10,6 +10,7 @@
                 while not leadership.lost.wait(1):
                     do_one_step(fencing_token=leadership.token)
 
+Both ``with`` statements also work as ``async with``, and a loss then cancels the inner block.
 `ZooKeeperElection` has the same methods, which `Election` describes. The guide "A leader for my
 service" states what the client promises. This package imports nothing else of electionlab, and logs
 to the logger "electionlab.client".

@@ -37,18 +37,10 @@ from ._errors import (
     RefusedError,
     UnavailableError,
 )
+from ._fork import check_process, stay_in
 from ._service import Backoff, Entry, Leader, Service, log, now_s
 from ._settings import File, make_settings, seconds
-from ._waiting import (
-    SLICE_S,
-    Flag,
-    Waits,
-    check_process,
-    in_signal_handler,
-    run,
-    run_async,
-    stay_in,
-)
+from ._waiting import SLICE_S, Flag, Waits, in_signal_handler, run, run_async
 
 if TYPE_CHECKING:
     import ssl

@@ -12,7 +12,7 @@ class UnavailableError(ElectionError, ConnectionError):
 
 
 class RefusedError(ElectionError):
-    """A password, a certificate or a request was refused, so trying again would not help."""
+    """A password, a certificate or a request was refused."""
 
 
 class NotLeaderError(ElectionError):

@@ -18,6 +18,7 @@ from ._errors import KeyGoneError, RefusedError, UnavailableError
 from ._gateway import Gateway, Json, Watch, decode, encode
 from ._service import Entry, Leader, Service, now_s
 from ._settings import Settings
+from ._waiting import Flag
 
 #: etcd refuses leases that are longer than about 285 years. A year is plenty.
 _MAX_TTL_S = 365 * 24 * 3600
@@ -59,7 +60,7 @@ class _EtcdService(Service):
         self._watch: Watch | None = None
         self._lock = threading.Lock()
 
-    def entry(self, name: str, changed: threading.Event) -> Entry:
+    def entry(self, name: str, changed: Flag) -> Entry:
         return _EtcdEntry(self, name, changed)
 
     def key_of(self, lease: int) -> str:
@@ -102,7 +103,7 @@ class _EtcdService(Service):
 
 
 class _EtcdEntry(Entry):
-    def __init__(self, service: _EtcdService, name: str, changed: threading.Event) -> None:
+    def __init__(self, service: _EtcdService, name: str, changed: Flag) -> None:
         self.ahead = []
         self._service = service
         self._name = name

@@ -15,6 +15,7 @@ import base64
 import contextlib
 import http.client
 import json
+import os
 import socket
 import ssl
 import threading
@@ -28,6 +29,7 @@ from ._errors import (
     RefusedError,
     UnavailableError,
 )
+from ._fork import stay_in
 from ._service import Backoff
 from ._settings import Endpoint, Settings, abort, open_socket, unavailable
 
@@ -66,6 +68,7 @@ class Gateway:
         self._watches: set[Watch] = set()
         self._token: str | None = None
         self._is_closed = False
+        self._pid = os.getpid()
         self._lock = threading.RLock()
 
     def call(self, path: str, body: Mapping[str, Any]) -> Json:
@@ -158,6 +161,7 @@ class Gateway:
     def _connection(
         self, timeout_s: float, *, reuse: bool = True
     ) -> Iterator[tuple[Endpoint, http.client.HTTPConnection]]:
+        stay_in(self._pid)
         with self._lock:
             if self._is_closed:
                 raise ClosedError("the connection to etcd is closed")
@@ -201,6 +205,7 @@ class Gateway:
     def _send(
         self, link: http.client.HTTPConnection, path: str, body: Mapping[str, Any], token: str
     ) -> http.client.HTTPResponse:
+        stay_in(self._pid)
         headers = {"Content-Type": "application/json"}
         if not path.startswith("maintenance/"):
             # A member that has lost its leader then fails at once, and ends its watches.

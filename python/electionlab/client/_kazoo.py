@@ -8,9 +8,11 @@ znode's name, so it is safe to repeat a create whose reply was lost.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import dataclasses
 import logging
+import os
 import posixpath
 import re
 import secrets
@@ -29,8 +31,10 @@ from ._errors import (
     RefusedError,
     UnavailableError,
 )
+from ._fork import close_at_fork, stay_in
 from ._service import Entry, Leader, Service, now_s
 from ._settings import Endpoint, Settings, abort, open_socket, unavailable
+from ._waiting import Flag
 
 try:
     from kazoo import exceptions
@@ -105,14 +109,26 @@ class _Handler(SequentialThreadingHandler):  # type: ignore[misc]
     def __init__(self, session: _Session) -> None:
         super().__init__()
         self._session = session
+        self._pid = os.getpid()
+
+    def start(self) -> None:
+        super().start()
+        # kazoo's hook would stop these threads before the leader resigns at exit. In a forked child
+        # it could wait forever for a lock.
+        atexit.unregister(self.stop)
+
+    def create_socket_pair(self) -> tuple[socket.socket, ...]:
+        return tuple(map(close_at_fork, super().create_socket_pair()))
 
     def create_connection(self, address: tuple[str, int], hostname: str, **_: Any) -> _Link:
+        stay_in(self._pid)
         session, endpoint = self._session, Endpoint(hostname, address[1])
         try:
             session.link = _Link(session, endpoint, address[0])
         except OSError as error:
             session.report(unavailable(endpoint, error))
             raise
+        stay_in(self._pid)
         return session.link
 
 
@@ -274,7 +290,10 @@ class _Session:
         timer = threading.Timer(
             self.settings.timeout_s if client.connected else 0, abort, [link and link.socket]
         )
-        timer.start()
+        try:
+            timer.start()
+        except RuntimeError:
+            return  # Python 3.12 starts no thread at exit, which closes the connection anyway.
         try:
             client.stop()
             client.close()
@@ -300,7 +319,7 @@ class ZooKeeperService(Service):
         self.path = path
         self.ttl_s = ttl_s
 
-    def entry(self, name: str, changed: threading.Event) -> Entry:
+    def entry(self, name: str, changed: Flag) -> Entry:
         return _ZooKeeperEntry(self, name, changed)
 
     def queue(self, session: _Session, *, watch: bool = False) -> dict[str, Leader]:
@@ -340,7 +359,7 @@ class ZooKeeperService(Service):
 
 
 class _ZooKeeperEntry(Entry):
-    def __init__(self, service: ZooKeeperService, name: str, changed: threading.Event) -> None:
+    def __init__(self, service: ZooKeeperService, name: str, changed: Flag) -> None:
         self.ahead = []
         self._service = service
         self._name = name

@@ -11,11 +11,13 @@ import logging
 import math
 import random
 import sys
-import threading
 import time
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ._errors import ElectionError
+
+if TYPE_CHECKING:
+    from ._waiting import Flag
 
 log = logging.getLogger("electionlab.client")
 
@@ -99,7 +101,7 @@ class Service(abc.ABC):
     """A connection to the servers, for one election. Several threads may use it at once."""
 
     @abc.abstractmethod
-    def entry(self, name: str, changed: threading.Event) -> Entry:
+    def entry(self, name: str, changed: Flag) -> Entry:
         """Returns a new entry, which has not yet joined the queue."""
 
     @abc.abstractmethod

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ._errors import HandshakeError, UnavailableError
+from ._fork import close_at_fork
 
 File = str | os.PathLike[str]
 _HOST = r"(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?"
@@ -141,7 +142,9 @@ def open_socket(
     link = socket.create_connection((ip or endpoint.host, endpoint.port), timeout_s)
     try:
         link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        return link if tls is None else tls.wrap_socket(link, server_hostname=endpoint.host)
+        return close_at_fork(
+            link if tls is None else tls.wrap_socket(link, server_hostname=endpoint.host)
+        )
     except BaseException:
         link.close()
         raise

@@ -8,11 +8,9 @@ import math
 import os
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterable, Iterator
 from types import FrameType
 
-from ._errors import ElectionError
 from ._service import now_s
 
 #: No single wait is longer than this, because the system's timers stop while the machine sleeps,
@@ -98,22 +96,6 @@ async def run_async(waits: Waits) -> None:
     """Runs an operation in this task."""
     for flag, timeout_s in waits:
         await flag.wait_async(timeout_s)
-
-
-def check_process(pid: int) -> None:
-    """Raises ElectionError in a forked child of the process ``pid``."""
-    if os.getpid() != pid:
-        raise ElectionError(f"this call began in process {pid}, and cannot go on after a fork")
-
-
-def stay_in(pid: int) -> None:
-    """Stops a background thread forever if it finds itself in a forked child of ``pid``.
-
-    Only gevent's threads survive a fork. An exception would run their cleanup, which would delete
-    the parent's key.
-    """
-    while os.getpid() != pid:
-        time.sleep(3600)
 
 
 def in_signal_handler() -> bool:
