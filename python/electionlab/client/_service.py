@@ -9,12 +9,14 @@ from __future__ import annotations
 import abc
 import logging
 import math
+import os
 import random
 import sys
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
 from ._errors import ElectionError
+from ._fork import stay_in
 
 if TYPE_CHECKING:
     from ._waiting import Flag
@@ -126,11 +128,13 @@ class Backoff:
     def __init__(self, activity: str, timeout_s: float) -> None:
         self.failures = 0
         self._activity = activity
+        self._pid = os.getpid()
         self._max_pause_s = min(1.0, timeout_s / 2)
         self._warn_at_s = -math.inf
 
     def failed(self, error: ElectionError) -> float:
         """Logs a failed attempt, and returns the pause before the next one in seconds."""
+        stay_in(self._pid)
         level, now = logging.DEBUG, now_s()
         if now >= self._warn_at_s:
             level, self._warn_at_s = logging.WARNING, now + self._WARN_EVERY_S
