@@ -10,22 +10,23 @@
                 while not leadership.lost.wait(1):
                     do_one_step(fencing_token=leadership.token)
 
+Both ``with`` statements also work as ``async with``, and a loss then cancels the inner block.
 `ZooKeeperElection` has the same methods, which `Election` describes. The guide "A leader for my
 service" states what the client promises. This package imports nothing else of electionlab, and logs
 to the logger "electionlab.client".
 """
 
-from electionlab.client._election import Election, Leadership
-from electionlab.client._errors import (
+from ._election import Election, Leadership
+from ._errors import (
     ClosedError,
     ElectionError,
     NotLeaderError,
     RefusedError,
     UnavailableError,
 )
-from electionlab.client._etcd import EtcdElection
-from electionlab.client._service import Leader
-from electionlab.client._zookeeper import ZooKeeperElection
+from ._etcd import EtcdElection
+from ._service import Leader
+from ._zookeeper import ZooKeeperElection
 
 __all__ = [
     "ClosedError",

@@ -8,9 +8,11 @@ znode's name, so it is safe to repeat a create whose reply was lost.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import dataclasses
 import logging
+import os
 import posixpath
 import re
 import secrets
@@ -18,11 +20,10 @@ import socket
 import ssl
 import struct
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from electionlab.client._errors import (
+from ._errors import (
     NEEDS_KAZOO,
     ClosedError,
     HandshakeError,
@@ -30,8 +31,10 @@ from electionlab.client._errors import (
     RefusedError,
     UnavailableError,
 )
-from electionlab.client._service import Entry, Leader, Service
-from electionlab.client._settings import Endpoint, Settings, abort, open_socket, unavailable
+from ._fork import close_at_fork, stay_in
+from ._service import Entry, Leader, Service, now_s
+from ._settings import Endpoint, Settings, abort, open_socket, unavailable
+from ._waiting import Flag
 
 try:
     from kazoo import exceptions
@@ -67,7 +70,7 @@ class _Link:
 
     def __init__(self, session: _Session, endpoint: Endpoint, ip: str) -> None:
         self.endpoint = endpoint
-        self.opened_s = time.monotonic()
+        self.opened_s = now_s()
         self.granted_s = 0.0
         self._session = session
         self._first_reply_bytes = b""
@@ -106,14 +109,26 @@ class _Handler(SequentialThreadingHandler):  # type: ignore[misc]
     def __init__(self, session: _Session) -> None:
         super().__init__()
         self._session = session
+        self._pid = os.getpid()
+
+    def start(self) -> None:
+        super().start()
+        # kazoo's hook would stop these threads before the leader resigns at exit. In a forked child
+        # it could wait forever for a lock.
+        atexit.unregister(self.stop)
+
+    def create_socket_pair(self) -> tuple[socket.socket, ...]:
+        return tuple(map(close_at_fork, super().create_socket_pair()))
 
     def create_connection(self, address: tuple[str, int], hostname: str, **_: Any) -> _Link:
+        stay_in(self._pid)
         session, endpoint = self._session, Endpoint(hostname, address[1])
         try:
             session.link = _Link(session, endpoint, address[0])
         except OSError as error:
             session.report(unavailable(endpoint, error))
             raise
+        stay_in(self._pid)
         return session.link
 
 
@@ -199,7 +214,7 @@ class _Session:
             return client, link
         if link is not None and not link.granted_s and link.fileno() >= 0:
             problem = UnavailableError(f"{link.endpoint}: timed out before a session began")
-            if time.monotonic() - link.opened_s >= self.handshake_timeout_s * 0.9:
+            if now_s() - link.opened_s >= self.handshake_timeout_s * 0.9:
                 abort(link.socket)
         raise problem or self._resolution_error()
 
@@ -275,7 +290,10 @@ class _Session:
         timer = threading.Timer(
             self.settings.timeout_s if client.connected else 0, abort, [link and link.socket]
         )
-        timer.start()
+        try:
+            timer.start()
+        except RuntimeError:
+            return  # Python 3.12 starts no thread at exit, which closes the connection anyway.
         try:
             client.stop()
             client.close()
@@ -301,7 +319,7 @@ class ZooKeeperService(Service):
         self.path = path
         self.ttl_s = ttl_s
 
-    def entry(self, name: str, changed: threading.Event) -> Entry:
+    def entry(self, name: str, changed: Flag) -> Entry:
         return _ZooKeeperEntry(self, name, changed)
 
     def queue(self, session: _Session, *, watch: bool = False) -> dict[str, Leader]:
@@ -341,7 +359,7 @@ class ZooKeeperService(Service):
 
 
 class _ZooKeeperEntry(Entry):
-    def __init__(self, service: ZooKeeperService, name: str, changed: threading.Event) -> None:
+    def __init__(self, service: ZooKeeperService, name: str, changed: Flag) -> None:
         self.ahead = []
         self._service = service
         self._name = name
@@ -361,12 +379,12 @@ class _ZooKeeperEntry(Entry):
         self.valid_from_s = max(self.sent_s, link.opened_s)
         self.sent_s = sent_s
         self.ttl_s = link.granted_s
-        self.renew_at_s = time.monotonic() + self.ttl_s / 4
+        self.renew_at_s = now_s() + self.ttl_s / 4
 
     def join(self) -> None:
         session, znode, name = self._session, self._znode, self._name.encode()
         _, link = session.connected()
-        self._may_exist, sent_s = True, time.monotonic()
+        self._may_exist, sent_s = True, now_s()
         session.call(
             znode, lambda zk: [zk.create_async(znode, name, ephemeral=True, makepath=True)]
         )
@@ -420,7 +438,7 @@ class _ZooKeeperEntry(Entry):
         # kazoo's pings prove nothing, because a server that is cut off from the others answers them
         # until syncLimit has passed. A transaction needs a majority.
         _, link = self._session.connected()
-        sent_s = time.monotonic()
+        sent_s = now_s()
         self._commit(self._session, self._znode, lambda transaction: None)
         self._record_renewal(link, sent_s)
 

@@ -9,14 +9,29 @@ from __future__ import annotations
 import abc
 import logging
 import math
+import os
 import random
-import threading
+import sys
 import time
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from electionlab.client._errors import ElectionError
+from ._errors import ElectionError
+from ._fork import stay_in
+
+if TYPE_CHECKING:
+    from ._waiting import Flag
 
 log = logging.getLogger("electionlab.client")
+
+
+def now_s() -> float:
+    """Reads a monotonic clock that also runs while the machine sleeps, as the lease does."""
+    # `time.monotonic` stops during sleep on Linux and macOS, but not on Windows.
+    if sys.platform == "linux":  # noqa: TID251
+        return time.clock_gettime(time.CLOCK_BOOTTIME)
+    if sys.platform == "darwin":  # noqa: TID251
+        return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
+    return time.monotonic()
 
 
 class Leader(NamedTuple):
@@ -47,7 +62,7 @@ class Entry(abc.ABC):
     ahead: list[str]
     #: The TTL that the servers granted.
     ttl_s = 0.0
-    #: The servers keep the key for at least one TTL from this time on the monotonic clock.
+    #: The servers keep the key for at least one TTL from this time on the clock `now_s`.
     valid_from_s = 0.0
     #: When the last confirmed renewal was sent.
     sent_s = 0.0
@@ -88,7 +103,7 @@ class Service(abc.ABC):
     """A connection to the servers, for one election. Several threads may use it at once."""
 
     @abc.abstractmethod
-    def entry(self, name: str, changed: threading.Event) -> Entry:
+    def entry(self, name: str, changed: Flag) -> Entry:
         """Returns a new entry, which has not yet joined the queue."""
 
     @abc.abstractmethod
@@ -113,12 +128,14 @@ class Backoff:
     def __init__(self, activity: str, timeout_s: float) -> None:
         self.failures = 0
         self._activity = activity
+        self._pid = os.getpid()
         self._max_pause_s = min(1.0, timeout_s / 2)
         self._warn_at_s = -math.inf
 
     def failed(self, error: ElectionError) -> float:
         """Logs a failed attempt, and returns the pause before the next one in seconds."""
-        level, now = logging.DEBUG, time.monotonic()
+        stay_in(self._pid)
+        level, now = logging.DEBUG, now_s()
         if now >= self._warn_at_s:
             level, self._warn_at_s = logging.WARNING, now + self._WARN_EVERY_S
         log.log(level, "%s failed and is being retried: %s", self._activity, str(error))
