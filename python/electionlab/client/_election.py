@@ -154,8 +154,8 @@ class Leadership:
         A request that fails is retried. `Election.get` reads the value.
 
         Args:
-            key: Any key or znode path, such as "/jobs/backup/progress". Missing parent znodes are
-                created.
+            key: Any key or znode path that is not below the election's path, such as
+                "/progress/backup". Missing parent znodes are created.
             value: At most 1,000,000 bytes. A string is stored as UTF-8.
 
         Raises:
@@ -168,6 +168,11 @@ class Leadership:
         """
         election = self._election
         election._check_key("key", key)
+        if key.startswith(f"{election.path}/"):
+            raise ValueError(
+                f"key={key!r}: must not be below {election.path}, because other libraries take "
+                "every key there for a contender, and wait for it forever"
+            )
         data = value.encode() if isinstance(value, str) else value
         if not isinstance(data, bytes) or len(data) > MAX_VALUE_BYTES:
             shown = f"{len(data):,} bytes" if isinstance(data, bytes) else type(data).__name__
@@ -345,15 +350,15 @@ class _Campaign:
         election, pid = self._election, os.getpid()
         backoff = Backoff(f"{election._label}: a request", election._settings.timeout_s)
         while self.active and os.getpid() == pid:
-            if self.leadership is not None and entry.ahead:
+            if self.leadership is not None and entry.rivals:
                 self.leadership._update("rival")
                 return
             if entry.token and self.leadership is None:
                 if now_s() >= _valid_until_s(entry):
                     log.warning("%s: its lease ran out, so it joins again", election._label)
                     return
-                self._status = f"{len(entry.ahead)} ahead of it in the queue"
-                if not entry.ahead:
+                self._report_place(entry)
+                if not entry.ahead and not entry.rivals:
                     self._start_leading(entry)
                 elif not self._timeout_s:
                     raise TimeoutError(f"{election._label} was not elected: {self._status}")
@@ -382,6 +387,14 @@ class _Campaign:
                 self._status = str(error)
                 self._changed.set()
                 self._withdrawn.wait(backoff.failed(error))
+
+    def _report_place(self, entry: Entry) -> None:
+        status = f"{len(entry.ahead)} ahead of it in the queue"
+        if entry.rivals:
+            status = f"it waits for {entry.rivals[0]}, a contender of another library"
+            if status != self._status:
+                log.warning("%s: %s", self._election._label, status)
+        self._status = status
 
     def _record_renewal(self, entry: Entry) -> None:
         if self.leadership is not None:
@@ -582,7 +595,7 @@ class Election(abc.ABC):
 
     Args:
         endpoints: The servers as "host:port", in a list or separated by commas. If one fails, the
-            client moves to the next.
+            client moves to the next. A name stands for all its addresses.
         path: The name of the election, such as "/jobs/backup". Elections with different paths
             are independent, even if one path begins with the other.
         name: What `leader` calls this contender. The default is the host's name and the process
@@ -596,6 +609,7 @@ class Election(abc.ABC):
             is those of the operating system. Each of the last four arguments turns TLS on.
         cert_file: A PEM file with this client's certificate.
         key_file: A PEM file with the key of that certificate, unless ``cert_file`` includes it.
+            Each new connection uses the current contents of these three files.
         ssl_context: Takes the place of these three files, for any other TLS settings.
         connect_timeout_s: How long `connect`, `leader` and `get` retry, in seconds. They try each
             endpoint at least once, which can take longer.
@@ -935,7 +949,7 @@ class Election(abc.ABC):
         stop: Callable[[float], object] = time.sleep,
         first: bool = False,
     ) -> T:
-        """Repeats an attempt for ``limit_s``, and until each endpoint has been tried.
+        """Repeats an attempt for ``limit_s``, and until each address has been tried.
 
         ``stop`` makes each pause, and ends the attempts by returning true. ``first`` says that this
         is the first connection, at which a failed handshake is the user's mistake.
@@ -948,9 +962,11 @@ class Election(abc.ABC):
                 result = attempt()
             except UnavailableError as error:
                 problems[str(error)] = error
-                tried_all = backoff.failures + 1 >= len(self._settings.endpoints)
                 refused = first and any(isinstance(e, HandshakeError) for e in problems.values())
-                if (tried_all and (refused or now_s() >= until_s)) or stop(backoff.failed(error)):
+                is_over = (refused or now_s() >= until_s) and backoff.failures + 1 >= sum(
+                    len(endpoint.resolve()) for endpoint in self._settings.endpoints
+                )
+                if is_over or stop(backoff.failed(error)):
                     kind = RefusedError if refused else UnavailableError
                     text = "; ".join(list(problems)[-9:])
                     if first and "; check" not in text:

@@ -1,6 +1,6 @@
 """The client's errors."""
 
-NEEDS_KAZOO = 'ZooKeeperElection needs kazoo: pip install "electionlab[real]"'
+NEEDS_KAZOO = "ZooKeeperElection needs kazoo: pip install kazoo"
 
 
 class ElectionError(Exception):

@@ -14,6 +14,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import socket
@@ -59,11 +60,13 @@ def decode(text: str) -> str:
 
 
 class Gateway:
-    """Sends requests to one endpoint, and moves to the next one whenever a request fails."""
+    """Sends requests to one address, and moves to the next one whenever a request fails."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self._endpoints = list(settings.endpoints)
+        self._endpoints = itertools.cycle(settings.endpoints)
+        #: The addresses of the current endpoint that have not failed. The first one is in use.
+        self._addresses: list[Endpoint] = []
         self._idle_connections: list[http.client.HTTPConnection] = []
         self._watches: set[Watch] = set()
         self._token: str | None = None
@@ -165,9 +168,10 @@ class Gateway:
         with self._lock:
             if self._is_closed:
                 raise ClosedError("the connection to etcd is closed")
-            endpoint = self._endpoints[0]
+            self._addresses = self._addresses or next(self._endpoints).resolve()
+            endpoint = self._addresses[0]
             link = self._idle_connections.pop() if reuse and self._idle_connections else None
-        link = link or http.client.HTTPConnection(*endpoint)
+        link = link or http.client.HTTPConnection(endpoint.host, endpoint.port)
         keep = False
         try:
             if link.sock is None or _has_ended(link.sock):
@@ -178,9 +182,9 @@ class Gateway:
             keep = reuse
         except (OSError, http.client.HTTPException) as error:
             with self._lock:
-                # Several threads may notice the same failure, but only one endpoint is skipped.
-                if self._endpoints[0] == endpoint:
-                    self._endpoints.append(self._endpoints.pop(0))
+                # Several threads may notice the same failure, but only one address is skipped.
+                if self._addresses[:1] == [endpoint]:
+                    del self._addresses[0]
                     self._disconnect()
             if isinstance(error, UnavailableError):
                 raise
@@ -189,7 +193,7 @@ class Gateway:
             raise unavailable(endpoint, error) from None
         finally:
             with self._lock:
-                keep = keep and not self._is_closed and self._endpoints[0] == endpoint
+                keep = keep and not self._is_closed and self._addresses[:1] == [endpoint]
                 if keep and len(self._idle_connections) < _MAX_IDLE_CONNECTIONS:
                     self._idle_connections.append(link)
                 else:
@@ -206,7 +210,9 @@ class Gateway:
         self, link: http.client.HTTPConnection, path: str, body: Mapping[str, Any], token: str
     ) -> http.client.HTTPResponse:
         stay_in(self._pid)
-        headers = {"Content-Type": "application/json"}
+        # Without Accept, etcd takes the name in its own certificate for the user of a request that
+        # has no token. The client would then never learn that it has to log in.
+        headers = {"Content-Type": "application/json", "Accept": "*/*"}
         if not path.startswith("maintenance/"):
             # A member that has lost its leader then fails at once, and ends its watches.
             headers["Grpc-Metadata-Hasleader"] = "true"

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import dataclasses
 import logging
 import os
 import posixpath
@@ -68,13 +67,13 @@ _SILENT_LOGGER = logging.Logger("electionlab.client.kazoo", logging.CRITICAL + 1
 class _Link:
     """A socket for kazoo. It notes the granted session timeout, which kazoo does not report."""
 
-    def __init__(self, session: _Session, endpoint: Endpoint, ip: str) -> None:
+    def __init__(self, session: _Session, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
         self.opened_s = now_s()
         self.granted_s = 0.0
         self._session = session
         self._first_reply_bytes = b""
-        self.socket = open_socket(endpoint, session.settings.tls, session.handshake_timeout_s, ip)
+        self.socket = open_socket(endpoint, session.settings.tls, session.handshake_timeout_s)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.socket, name)
@@ -86,7 +85,7 @@ class _Link:
                 hint = (
                     ""
                     if self._first_reply_bytes
-                    else " before a session began; check the port and TLS"
+                    else " before a session began; check the port and TLS, and maxClientCnxns"
                 )
                 raise ConnectionError(f"the connection was closed{hint}")
             if len(self._first_reply_bytes) < _CONNECT_REPLY.size:
@@ -122,9 +121,10 @@ class _Handler(SequentialThreadingHandler):  # type: ignore[misc]
 
     def create_connection(self, address: tuple[str, int], hostname: str, **_: Any) -> _Link:
         stay_in(self._pid)
-        session, endpoint = self._session, Endpoint(hostname, address[1])
+        session, endpoint = self._session, Endpoint(hostname, address[1], address[0])
+        session.before_connecting(endpoint)
         try:
-            session.link = _Link(session, endpoint, address[0])
+            session.link = _Link(session, endpoint)
         except OSError as error:
             session.report(unavailable(endpoint, error))
             raise
@@ -135,8 +135,16 @@ class _Handler(SequentialThreadingHandler):  # type: ignore[misc]
 class _Session:
     """A kazoo client whose requests time out, and which then moves to the next server."""
 
-    def __init__(self, settings: Settings, ttl_s: float, on_change: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        settings: Settings,
+        ttl_s: float,
+        on_change: Callable[[], None],
+        first: Endpoint | None = None,
+    ) -> None:
         self.settings = settings
+        self._first = first
+        self._skipped: set[Endpoint] = set()
         self.handshake_timeout_s = max(1.0, settings.timeout_s)
         self.link: _Link | None = None
         #: Whether kazoo has given up a session. Later requests then belong to a new one.
@@ -150,11 +158,15 @@ class _Session:
         self._state_change = threading.Condition()
         self._lock = threading.RLock()
 
-    def working_first(self) -> Settings:
-        """Returns the settings for another session, which tries this one's server first."""
-        endpoints, link = self.settings.endpoints, self.link
-        at = endpoints.index(link.endpoint) if link and link.endpoint in endpoints else 0
-        return dataclasses.replace(self.settings, endpoints=endpoints[at:] + endpoints[:at])
+    def before_connecting(self, endpoint: Endpoint) -> None:
+        """Prepares kazoo's next attempt, or raises OSError so that it tries ``first`` first."""
+        if self.link is None and self._first and endpoint not in (self._first, *self._skipped):
+            self._skipped.add(endpoint)
+            raise ConnectionError("another server is known to work")
+        # Servers that have lost their data would refuse forever a client that has seen more than
+        # they have. A server that lags does no harm: reads begin with `sync`, and if it lacks a
+        # znode ahead of ours, it lacks ours too.
+        self._client.last_zxid = 0
 
     def watch(self, event: object) -> None:
         """The function to give kazoo for each watch."""
@@ -222,7 +234,7 @@ class _Session:
         # kazoo skips a name that it cannot resolve, so ask again to learn the reason.
         for endpoint in self.settings.endpoints:
             try:
-                socket.getaddrinfo(*endpoint)
+                socket.getaddrinfo(endpoint.host, endpoint.port)
             except OSError as error:
                 return unavailable(endpoint, error)
         return UnavailableError("not connected to ZooKeeper yet")
@@ -323,7 +335,7 @@ class ZooKeeperService(Service):
         return _ZooKeeperEntry(self, name, changed)
 
     def queue(self, session: _Session, *, watch: bool = False) -> dict[str, Leader]:
-        """Reads the contenders by the paths of their znodes, the oldest first."""
+        """Reads the contenders by the paths of their znodes: rivals, then the oldest first."""
         path, watcher = self.path, session.watch if watch else None
         while True:
             # A server answers reads from its own copy, so `sync` first brings that up to date.
@@ -335,7 +347,6 @@ class ZooKeeperService(Service):
                     zk.get_children_async(path, watcher),
                 ],
             )
-            # The other children are data, or elections with longer paths.
             paths = [f"{path}/{name}" for name in names or [] if _ENTRY_NAME.fullmatch(name)]
             znodes = session.call(path, lambda zk: [zk.get_async(p) for p in paths])  # noqa: B023
             if None not in znodes:
@@ -345,7 +356,16 @@ class ZooKeeperService(Service):
             for child, (data, stat) in zip(paths, znodes, strict=True)
             if stat.ephemeralOwner
         }
-        return dict(sorted(queue.items(), key=lambda item: item[1].token))
+        rivals = {p: Leader(posixpath.basename(p), 0) for p in self.rivals(session, names)}
+        return rivals | dict(sorted(queue.items(), key=lambda item: item[1].token))
+
+    def rivals(self, session: _Session, children: list[str] | None) -> tuple[str, ...]:
+        """Returns the paths of the ephemeral children that other libraries made, the oldest first."""
+        paths = [f"{self.path}/{n}" for n in children or [] if not _ENTRY_NAME.fullmatch(n)]
+        stats = session.call(self.path, lambda zk: [zk.exists_async(p) for p in paths])
+        # Persistent children are data, or elections with longer paths.
+        ages = {p: s.czxid for p, s in zip(paths, stats, strict=True) if s and s.ephemeralOwner}
+        return tuple(sorted(ages, key=ages.__getitem__))
 
     def leader(self, *, watch: bool = False) -> Leader | None:
         return next(iter(self.queue(self.session, watch=watch).values()), None)
@@ -364,7 +384,9 @@ class _ZooKeeperEntry(Entry):
         self._service = service
         self._name = name
         self._change_event = changed
-        self._session = _Session(service.session.working_first(), service.ttl_s, changed.set)
+        shared = service.session
+        working = shared.link.endpoint if shared.link else None
+        self._session = _Session(shared.settings, service.ttl_s, changed.set, working)
         self._znode = f"{service.path}/{secrets.token_hex(16)}"
         self._may_exist = False
 
@@ -392,7 +414,9 @@ class _ZooKeeperEntry(Entry):
         if znode not in queue:
             raise KeyGoneError
         self._record_renewal(link, sent_s)
-        self.ahead, self.token = list(queue)[: list(queue).index(znode)], queue[znode].token
+        self.token = queue[znode].token
+        self.ahead = [path for path, other in queue.items() if 0 < other.token < self.token]
+        self.rivals = tuple(path for path, other in queue.items() if not other.token)
         self._change_event.set()
 
     def refresh(self) -> None:
@@ -401,14 +425,19 @@ class _ZooKeeperEntry(Entry):
             raise KeyGoneError
         while True:
             # Unlike `exists`, `get` leaves no watch behind if the znode is missing.
-            *before, own = session.call(
+            # Only a contender that may lead after this call watches for rivals.
+            *before, own, children = session.call(
                 self._znode,
                 lambda zk: [
-                    zk.get_async(p, session.watch) for p in [*self.ahead[-1:], self._znode]
+                    *(zk.get_async(p, session.watch) for p in [*self.ahead[-1:], self._znode]),
+                    zk.get_children_async(
+                        self._service.path, None if self.ahead[1:] else session.watch
+                    ),
                 ],
             )
             if own is None:
                 raise KeyGoneError
+            self.rivals = self._service.rivals(session, children)
             if before == [None]:
                 self.ahead = self.ahead[:-1]
             if before != [None] or not self.ahead:

@@ -11,7 +11,6 @@ import logging
 import math
 import os
 import random
-import sys
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -23,15 +22,13 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("electionlab.client")
 
+#: The id of a clock that counts sleep. `time.monotonic` does not on Linux and macOS.
+CLOCK: int | None = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC_RAW", None))
+
 
 def now_s() -> float:
     """Reads a monotonic clock that also runs while the machine sleeps, as the lease does."""
-    # `time.monotonic` stops during sleep on Linux and macOS, but not on Windows.
-    if sys.platform == "linux":  # noqa: TID251
-        return time.clock_gettime(time.CLOCK_BOOTTIME)
-    if sys.platform == "darwin":  # noqa: TID251
-        return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
-    return time.monotonic()
+    return time.monotonic() if CLOCK is None else time.clock_gettime(CLOCK)
 
 
 class Leader(NamedTuple):
@@ -39,7 +36,7 @@ class Leader(NamedTuple):
 
     Attributes:
         name: The name that it gave.
-        token: Its fencing token.
+        token: Its fencing token, or 0 for a contender of another library on ZooKeeper.
     """
 
     name: str
@@ -60,6 +57,8 @@ class Entry(abc.ABC):
     token = 0
     #: The keys ahead of this one that may still exist, the oldest first.
     ahead: list[str]
+    #: The keys of contenders of other libraries that ignore the queue, and so may lead at any time.
+    rivals: tuple[str, ...] = ()
     #: The TTL that the servers granted.
     ttl_s = 0.0
     #: The servers keep the key for at least one TTL from this time on the clock `now_s`.

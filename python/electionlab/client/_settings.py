@@ -10,11 +10,13 @@ import os
 import re
 import socket
 import ssl
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from ._errors import HandshakeError, UnavailableError
 from ._fork import close_at_fork
+from ._service import log
 
 File = str | os.PathLike[str]
 _HOST = r"(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?"
@@ -22,13 +24,25 @@ _ENDPOINT = re.compile(rf"(?:(\w+)://)?(?:\[([0-9A-Fa-f:.]+)\]|({_HOST})):([0-9]
 
 
 class Endpoint(NamedTuple):
-    """The address of one server."""
+    """The name of one or more servers, and the IP address of one of them once it is resolved."""
 
     host: str
     port: int
+    ip: str = ""
 
     def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        name = f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        return name if self.ip in ("", self.host) else f"{name} ({self.ip})"
+
+    def resolve(self) -> list[Endpoint]:
+        """Returns an endpoint for each address, or this one if connecting will report an error."""
+        try:
+            found = socket.getaddrinfo(self.host, self.port, type=socket.SOCK_STREAM)
+        except OSError:
+            return [self]
+        # Most servers on "localhost" listen only on IPv4.
+        found.sort(key=lambda address: address[0] != socket.AF_INET)
+        return list(dict.fromkeys(self._replace(ip=str(address[4][0])) for address in found))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,7 +51,8 @@ class Settings:
 
     endpoints: tuple[Endpoint, ...]
     timeout_s: float
-    tls: ssl.SSLContext | None = None
+    #: Returns the context for a new connection.
+    tls: Callable[[], ssl.SSLContext] | None = None
     user: str | None = None
     password: str | None = dataclasses.field(default=None, repr=False)
     sasl_options: Mapping[str, Any] | None = dataclasses.field(default=None, repr=False)
@@ -69,9 +84,10 @@ def make_settings(
             f"ssl_context={ssl_context!r}: must be an ssl.SSLContext, and takes the place of "
             "ca_file, cert_file and key_file"
         )
-    if ssl_context is None and (named or secure in given):
-        ssl_context = _load_certificates(ca_file, cert_file, key_file)
-    if ssl_context is not None and plain in given:
+    tls = None if ssl_context is None else lambda: ssl_context
+    if tls is None and (named or secure in given):
+        tls = _Certificates(ca_file, cert_file, key_file).context
+    if tls is not None and plain in given:
         raise ValueError(
             f"endpoints={endpoints!r}: {plain}:// means no TLS, but another endpoint or argument "
             f"asks for TLS; write {secure}:// for all"
@@ -80,7 +96,7 @@ def make_settings(
         user and isinstance(user, str) and isinstance(password, str)
     ):
         raise ValueError("user and password: give both as strings, or neither")
-    return Settings(addresses, timeout_s, ssl_context, user, password)
+    return Settings(addresses, timeout_s, tls, user, password)
 
 
 def _parse_endpoints(
@@ -103,6 +119,25 @@ def _parse_endpoints(
         addresses.append(Endpoint(match[2] or match[3], int(match[4])))
         given.add(match[1])
     return tuple(addresses), given
+
+
+class _Certificates:
+    """Loads the PEM files again whenever they have changed."""
+
+    def __init__(self, *files: File | None) -> None:
+        self._loaded: tuple[list[bytes], ssl.SSLContext] = [], _load_certificates(*files)
+        # The process may change its working directory later.
+        self._files = [None if file is None else Path(file).absolute() for file in files]
+
+    def context(self) -> ssl.SSLContext:
+        try:
+            contents = [file.read_bytes() for file in self._files if file is not None]
+            if contents != self._loaded[0]:
+                self._loaded = contents, _load_certificates(*self._files)
+        except (OSError, ValueError) as error:
+            # A renewal may have replaced the certificate, but not yet its key.
+            log.warning("the earlier certificates stay in use: %s", str(error))
+        return self._loaded[1]
 
 
 def _load_certificates(
@@ -136,14 +171,14 @@ def seconds(name: str, value: Any, *, zero: bool = False) -> float:
 
 
 def open_socket(
-    endpoint: Endpoint, tls: ssl.SSLContext | None, timeout_s: float, ip: str | None = None
+    endpoint: Endpoint, tls: Callable[[], ssl.SSLContext] | None, timeout_s: float
 ) -> socket.socket:
-    """Connects to a server, at ``ip`` if its name is already resolved. Raises OSError."""
-    link = socket.create_connection((ip or endpoint.host, endpoint.port), timeout_s)
+    """Connects to a server. Raises OSError."""
+    link = socket.create_connection((endpoint.ip or endpoint.host, endpoint.port), timeout_s)
     try:
         link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return close_at_fork(
-            link if tls is None else tls.wrap_socket(link, server_hostname=endpoint.host)
+            link if tls is None else tls().wrap_socket(link, server_hostname=endpoint.host)
         )
     except BaseException:
         link.close()
