@@ -3,7 +3,7 @@
 # page. Each file is installed into an empty environment, and runs the README's example there.
 #
 #   dev/release.sh                       everything
-#   dev/release.sh windows pyodide       only some of: source linux windows pyodide
+#   dev/release.sh windows pyodide       only some of: source client linux windows pyodide
 #   PYTHONS="3.12 3.13" dev/release.sh   wheels only for these Python versions
 #
 # It runs on x86-64 Linux, and needs micromamba or conda. docs/internals/releasing.md has the other
@@ -29,6 +29,14 @@ release_source() {
     say "building the source archive, and compiling it"
     python -m build -q --sdist --no-isolation --outdir "$staged"
     try_on_linux python "$staged"/electionlab-*.tar.gz
+}
+
+release_client() {
+    say "building the pure-Python wheel of the client"
+    python -m build -q --wheel --no-isolation --outdir "$staged" dev/client
+    python -m venv --clear --without-pip "$empty"
+    python -m pip --python "$empty" install -q --no-index "$staged"/electionlab_client-*.whl
+    "$empty/bin/electionlab-lead" --help >/dev/null  # tests/servers tries it on real servers
 }
 
 release_linux() {
@@ -81,24 +89,24 @@ needs a C++ compiler.</p>
 <script>document.getElementById("address").textContent = location.href.split(/[?#]/)[0]</script>
 <ul>
 END
-    (cd "$staged" && sha256sum electionlab-*) | while read -r sum name; do
+    (cd "$staged" && sha256sum electionlab*) | while read -r sum name; do
         echo "<li><a href=\"$name#sha256=$sum\">$name</a></li>"
     done
     echo '</ul>'
 }
 
 [ "$(uname -sm)" = "Linux x86_64" ] || fail "the wheels are built on x86-64 Linux, also in WSL"
-[ $# -gt 0 ] || set -- source linux windows pyodide
+[ $# -gt 0 ] || set -- source client linux windows pyodide
 for name in "$@"; do
     declare -F "release_$name" >/dev/null ||
-        fail "no part '$name'; choose any of: source linux windows pyodide"
+        fail "no part '$name'; choose any of: source client linux windows pyodide"
 done
 for version in "${pythons[@]}"; do
     [[ $version =~ ^3\.1[0-9]$ ]] || fail "PYTHONS names '$version'; use versions from 3.10 on"
 done
 
 setup_build
-once release pip_install auditwheel build patchelf
+once release pip_install auditwheel build hatchling patchelf
 rm -rf build/release
 mkdir -p "$staged"
 for name in "$@"; do "release_$name"; done

@@ -19,10 +19,10 @@ class Certificate(NamedTuple):
     key: str
 
 
-def make_certificate(folder: Path, name: str = "own") -> Certificate:
+def make_certificate(folder: Path, name: str = "own", subject: str = "") -> Certificate:
     """Creates a self-signed certificate for 127.0.0.1, and its key.
 
-    It has no common name, because etcd's gateway refuses one if authentication is enabled.
+    By default it has no common name, which etcd's gateway refuses if authentication is enabled.
     """
     certificate = Certificate(str(folder / f"{name}.pem"), str(folder / f"{name}.key"))
     subprocess.run(
@@ -38,7 +38,7 @@ def make_certificate(folder: Path, name: str = "own") -> Certificate:
             "-days",
             "2",
             "-subj",
-            f"/O=electionlab {name}",
+            subject or f"/O=electionlab {name}",
             "-keyout",
             certificate.key,
             "-out",
@@ -63,7 +63,7 @@ def start_etcd(processes: Processes, certificate: Certificate | None = None, *op
     name, peer_url = f"etcd-{client}", f"http://127.0.0.1:{peer}"
     url = f"{'https' if certificate else 'http'}://127.0.0.1:{client}"
     if certificate:
-        options += (
+        options = (
             "--cert-file",
             certificate.file,
             "--key-file",
@@ -71,6 +71,7 @@ def start_etcd(processes: Processes, certificate: Certificate | None = None, *op
             "--client-cert-auth",
             "--trusted-ca-file",
             certificate.file,
+            *options,
         )
     processes.start(
         name,

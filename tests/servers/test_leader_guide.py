@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import os
 import queue
 import re
 import signal
 import subprocess
 import sys
-import types
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -19,7 +19,6 @@ from typing import Any
 import psutil
 import pytest
 
-import electionlab as el
 from bench.servers.harness.processes import Processes
 from electionlab.client import EtcdElection, UnavailableError, ZooKeeperElection
 from tests.servers.helpers import is_running, single_etcd
@@ -229,22 +228,33 @@ def test_the_observer_prints_each_change(etcd: str) -> None:
     running.result()
 
 
-def test_the_callbacks_start_and_stop_the_scheduler_in_turn(etcd: str) -> None:
-    calls: queue.Queue[Any] = queue.Queue()
-    scheduler = types.SimpleNamespace(start=calls.put, stop=lambda: calls.put("stop"))
-    names: dict[str, Any] = {"EtcdElection": EtcdElection, "scheduler": scheduler}
-    with ThreadPoolExecutor() as pool:
-        running = pool.submit(exec, block("on_started_leading", etcd), names)
-        try:
-            token = calls.get(timeout=DEADLINE_S)
-            environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd}
-            subprocess.run(["sh", "-c", block("etcdctl del")], env=environment, check=True)
-            assert calls.get(timeout=DEADLINE_S) == "stop"
-            assert calls.get(timeout=DEADLINE_S) > token
-        finally:
-            names["election"].close()
-    assert calls.get_nowait() == "stop"
-    assert isinstance(running.exception(), el.client.ClosedError)
+def test_the_command_gives_its_program_the_token(etcd: str) -> None:
+    line = f"{sys.executable} -m " + block("electionlab lead", etcd)
+    assert re.fullmatch(r"my token is \d+\n", subprocess.check_output(line, shell=True, text=True))
+
+
+def test_one_worker_of_gunicorn_leads_and_each_resigns_at_its_exit(
+    etcd: str, tmp_path: Path
+) -> None:
+    # The master connects too, so that the workers inherit a connection.
+    code = block("post_worker_init", etcd).replace(f'"{PATH}")', f'"{PATH}", ttl_s=600).connect()')
+    (tmp_path / "conf.py").write_text(code)
+    command = [sys.executable, "-m", "gunicorn", "--preload", "--workers=3", "--bind=127.0.0.1:0"]
+    command += ["--graceful-timeout=600", f"-c{tmp_path}/conf.py", "wsgiref.simple_server:demo_app"]
+    with Processes() as processes, EtcdElection(etcd, PATH) as onlooker:
+        master = processes.start("gunicorn", command, env={**os.environ, "HOME": str(tmp_path)})
+
+        def workers() -> list[str]:
+            found = re.findall(r"worker (\d+) works", processes.log("gunicorn").read_text())
+            return [pid for pid, _ in itertools.groupby(found)]
+
+        os.kill(int(wait_until(workers, "a worker leads")[0]), signal.SIGTERM)
+        wait_until(lambda: workers()[1:], "another worker leads")
+        assert len(workers()) == 2
+        os.kill(master, signal.SIGTERM)
+        wait_until(lambda: not is_running(master), "gunicorn has stopped")
+        assert onlooker.leader() is None
+        assert "Traceback" not in processes.log("gunicorn").read_text()
 
 
 def test_a_cancelled_task_leaves_the_queue_whether_it_waits_or_leads(etcd: str) -> None:

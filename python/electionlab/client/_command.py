@@ -31,7 +31,7 @@ _HELP = f"""\
 The program gets the fencing token in ELECTIONLAB_TOKEN. If the leadership is
 lost, its process group gets SIGTERM and then SIGKILL.
 
-The exit code is the program's, or 128 plus the signal that ended it, or:
+Exit codes: the program's, or 128 plus the signal that ended it, or:
   {NOT_ELECTED}  another copy leads, and --once was given
   {LOST}  the leadership was lost
   {FAILED}  the election failed

@@ -463,6 +463,7 @@ def _cancelling_at_loss(leadership: Leadership) -> Iterator[None]:
     # Python 3.10 does not count cancellations, so it takes two at the same time for one.
     count = getattr(task, "cancelling", lambda: 0)
     before, is_inside, is_cancelled = count(), True, False
+    timer: asyncio.Handle
 
     def check() -> None:
         nonlocal timer, is_cancelled
@@ -864,7 +865,7 @@ class Election(abc.ABC):
 
     def _read_leader(self, service: Service, *, watch: bool = False) -> Leader | None:
         earlier = self._last_token
-        if (leader := service.leader(watch=watch)) is not None:
+        if (leader := service.leader(watch=watch)) is not None and leader.token:
             self._report_token(leader.token, earlier)
         return leader
 

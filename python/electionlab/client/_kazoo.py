@@ -360,7 +360,7 @@ class ZooKeeperService(Service):
         return rivals | dict(sorted(queue.items(), key=lambda item: item[1].token))
 
     def rivals(self, session: _Session, children: list[str] | None) -> tuple[str, ...]:
-        """Returns the paths of the ephemeral children that other libraries made, the oldest first."""
+        """Returns the ephemeral children that other libraries made, the oldest first."""
         paths = [f"{self.path}/{n}" for n in children or [] if not _ENTRY_NAME.fullmatch(n)]
         stats = session.call(self.path, lambda zk: [zk.exists_async(p) for p in paths])
         # Persistent children are data, or elections with longer paths.
