@@ -14,9 +14,8 @@ from pathlib import Path
 from typing import Any
 
 import electionlab as el
-from electionlab.tools.conform.rules import RULES
 from electionlab.tools.test_raft.run import SCHEDULES
-from electionlab.tools.test_raft.statements import STATEMENTS
+from electionlab.tools.test_raft.statements import CAUSES, STATEMENTS
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 MARKER = re.compile(r"^<!-- table: (?P<words>[\w ]+) -->$", re.M)
@@ -73,10 +72,9 @@ def tasks() -> Rows:
 
 
 def raft_rules() -> Rows:
-    yield "rule", "meaning", "paper"
-    for name, statement in STATEMENTS.items():
-        if name not in RULES:
-            yield f"`{name}`", escaped(statement.sentence), statement.paper
+    yield "rule", "meaning", "usual cause", "paper"
+    for name, cause in CAUSES.items():
+        yield f"`{name}`", escaped(STATEMENTS[name].sentence), cause, STATEMENTS[name].paper
 
 
 def raft_schedules() -> Rows:

@@ -66,8 +66,8 @@ def test_raft(
     """Run your own Raft in virtual time, and try to break it.
 
     The lab starts one process per node, controls its clock and its network, and checks every answer
-    against the rules of Raft. For a failure, it prints the rule, a shrunk run and a command that
-    repeats it, and writes a debugger page. The program runs with your rights, so use a sandbox for
+    against the rules of Raft. It lists each broken rule with its harm. For the worst, it prints a
+    shrunk run and writes a debugger page. The program runs with your rights, so use a container for
     other people's programs.
 
     \b
@@ -112,12 +112,12 @@ def test_raft(
         try:
             write_file("html", chosen := html or _default_page(), result.to_html)
             page = str(chosen)
-        except ValueError as error:
-            # The verdict stands, also in a folder that is read-only.
+        except Exception as error:
+            # The verdict stands, also in a read-only folder or if the run cannot be drawn.
             print_lines(f"error: {error}", err=True)
     if as_json:
         print_json(result.to_dict() | {"html": page})
-    raise typer.Exit({"passed": 0, "failed": 1, "unknown": 3}[result.verdict])
+    raise typer.Exit(result.exit_code)
 
 
 def _write_skeleton(path: Path) -> None:

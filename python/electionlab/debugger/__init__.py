@@ -68,9 +68,14 @@ def html_of(
     title: str | None = None,
     view: View = "simple",
     opens_at: int | None = None,
+    inspected: Mapping[str, Any] | None = None,
     **options: Any,
 ) -> str:
-    """Returns the HTML of a standalone page for a run. The options are those of `Session`."""
+    """Returns the HTML of a standalone page for a run. The options are those of `Session`.
+
+    With ``opens_at``, ``inspected`` names the "node" on which the page opens. Its "notes" are lists
+    of an event and the lines to show above that node's state from then on.
+    """
     if isinstance(trace, ReadOnlyTrace):
         run = saved_run(trace, title, **options)
     else:
@@ -79,6 +84,7 @@ def html_of(
         line, _, rest = run.recording.partition("\n")
         head = json.loads(line)
         head["opens_at"] = whole_number("opens_at", opens_at, 0, head["events"])
+        head["inspected"] = inspected
         run = dataclasses.replace(run, recording=f"{json.dumps(head)}\n{rest}")
     return page_of(run.title, [run], view)
 

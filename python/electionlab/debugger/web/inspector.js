@@ -18,7 +18,8 @@ const contentOf = ({ message_kind: kind, fields }) =>
 class Inspector extends Pane {
     constructor(page) {
         super(page);
-        this.selected = null;
+        this.inspected = page.source.head?.inspected;
+        this.selected = this.inspected?.node ?? null;
         const group = (text) => ({ tabindex: 0, role: "group", "aria-label": text });
         this.fields = make("div", { class: "el-inspector", ...group("state of a node") });
         this.upcoming = make("div", { class: "el-next", ...group("what may happen next") });
@@ -139,7 +140,11 @@ class Inspector extends Pane {
         }
         const values = valuesOf(node);
         const head = values ? make("p", { class: "el-declared", text: values }) : null;
-        clear(this.fields, head, make("table", { class: "el-fields" }, ...rows));
+        const notes = n === this.inspected?.node ? this.inspected.notes : [];
+        const [, ...lines] = notes.findLast(([event]) => event <= snapshot.event) ?? [];
+        const noted = lines.map((text, i) =>
+            make("p", { class: "el-declared" }, make(i ? "code" : "b", { text })));
+        clear(this.fields, ...noted, head, make("table", { class: "el-fields" }, ...rows));
     }
 
     // Renders a pending event. A message gets one line for its label and one for its fields, and

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from electionlab._util.untrusted import shown
 from electionlab.tools.test_raft import course_probe, golang
 from electionlab.tools.test_raft.golang import cache_folder
-from electionlab.tools.test_raft.process import ProgramError, require_processes
+from electionlab.tools.test_raft.process import Limits, ProgramError, require_processes
 
 _ADAPTER = Path(__file__).with_name("course_adapter")
 #: The first build also compiles Go's standard library, which takes about 20 CPU seconds.
@@ -80,11 +80,12 @@ class Built(NamedTuple):
     restarts: bool
 
 
-def build(folder: str | os.PathLike[str]) -> Built:
+def build(folder: str | os.PathLike[str], limits: Limits | None = None) -> Built:
     """Builds a solution with the adapter, unless it is cached. The folder is only read.
 
     Args:
         folder: The repository, its folder src, or the raft package.
+        limits: The limits for the first run, which learns what the messages mean.
 
     Raises:
         ValueError: The folder holds no raft package of the course, or several.
@@ -106,7 +107,9 @@ def build(folder: str | os.PathLike[str]) -> Built:
                 _write(scratch / "module" / path, text)
             notes = _compile(go, scratch, scratch / program.name)
             draft = _write(scratch / settings.name, '{"probe": true}')
-            learned = course_probe.learn([str(scratch / program.name), str(draft)], _ENV)
+            learned = course_probe.learn(
+                [str(scratch / program.name), str(draft)], _ENV, limits or Limits()
+            )
             _write(draft, json.dumps({**learned, "notes": notes + learned["notes"]}))
             (scratch / program.name).replace(program)
             draft.replace(settings)

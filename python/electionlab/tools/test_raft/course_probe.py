@@ -13,7 +13,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from electionlab.tools.test_raft.process import Process, ProgramError
+from electionlab.tools.test_raft.process import Limits, Process, ProgramError
 
 _NODES = (1, 2, 3)
 _STEP_MS = 20.0
@@ -66,8 +66,8 @@ class _Call:
 class _Run:
     """Elects three leaders in turn, and has each commit two values."""
 
-    def __init__(self, processes: Mapping[int, Process]) -> None:
-        self._processes = processes
+    def __init__(self, processes: Mapping[int, Process], limits: Limits) -> None:
+        self._processes, self._limits = processes, limits
         self._now_ms = 0.0
         self._answers: dict[int, Fields] = {}
         self._messages_in_flight: list[tuple[int, int, Fields]] = []
@@ -135,6 +135,7 @@ class _Run:
                         self._ask_node(to, op="message", message=message, **{"from": sender})
 
     def _ask_node(self, node: int, /, **request: Any) -> Fields:
+        self._limits.check()
         line = json.dumps({**request, "now_ms": self._now_ms}).encode()
         answer = self._answers[node] = self._processes[node].ask(line)
         self.stores |= "store" in answer
@@ -156,7 +157,7 @@ class _Run:
         return answer
 
 
-def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
+def learn(command: Sequence[str], env: Mapping[str, str], limits: Limits) -> Fields:
     """Runs the adapter in its probe mode, and returns its settings, with notes for the user.
 
     Raises:
@@ -167,10 +168,11 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
         run = _Run(
             {
                 node: stack.enter_context(
-                    contextlib.closing(Process(list(command), env, 10.0, 1000))
+                    contextlib.closing(Process(command, env, limits.timeout_s, limits.memory_mb))
                 )
                 for node in _NODES
-            }
+            },
+            limits,
         )
         try:
             run.play()

@@ -50,6 +50,10 @@ _REPLY_KINDS = {kind: kind + "Reply" for kind in ("RequestVote", *_FROM_LEADER)}
 _Body = dict[str, Any]
 
 
+class HarmlessError(BrokenRuleError):
+    """A second vote of a candidate that has heard from the winner of its term."""
+
+
 class _Promise(NamedTuple):
     """The term and vote that a node's messages have committed it to, and the line."""
 
@@ -85,6 +89,7 @@ class _Node:
         sure_line: The last line that showed those entries.
         hidden: The term in which it may have appended further entries, or None.
         heard: The last term in which it has asked for votes or has heard from a leader.
+        followed: The last term in which it has heard from a leader.
         allowed: The longest log that it has had the right to commit as a leader.
         applied: The last index that it has applied since its start, or 0.
         ever_applied: The highest index that it has ever applied.
@@ -98,6 +103,7 @@ class _Node:
     sure_line: int = 0
     hidden: int | None = None
     heard: int = -1
+    followed: int = -1
     allowed: Log = dataclasses.field(default_factory=Log)
     applied: int = 0
     ever_applied: int = 0
@@ -110,13 +116,17 @@ class Judge(Replay):
     Args:
         nodes: The size of the cluster.
         at: Returns the phrase with which a description refers to an earlier line.
+        strict: Whether a harmless violation ends the run. Otherwise it only becomes `harmless`.
 
     Attributes:
         gaps: The rules that can no longer be checked in this run, each with the reason.
         broken: The violation that `read` has found, or None.
+        harmless: The rule of a harmless violation that did not end the run, or None.
     """
 
-    def __init__(self, nodes: int, at: Callable[[int], str] = rules.at) -> None:
+    def __init__(
+        self, nodes: int, at: Callable[[int], str] = rules.at, strict: bool = True
+    ) -> None:
         names = [str(node) for node in range(1, nodes + 1)]
         disks = dict.fromkeys(names, Disk())
         record = Record("program", [], names, voters=(tuple(names), ()), disks=disks)
@@ -127,6 +137,8 @@ class Judge(Replay):
         self._nodes = {int(name): _Node(server) for name, server in self._servers.items()}
         self.gaps: dict[str, str] = {}
         self.broken: BrokenRuleError | None = None
+        self.harmless: str | None = None
+        self._strict = strict
         self._line = 0
         #: Whether the logs can be followed.
         self._follows_logs = True
@@ -174,8 +186,19 @@ class Judge(Replay):
             text = broken.description
             if 0 < broken.earlier < n.started < self._line and broken.rule in _PERSISTENCE_RULES:
                 text += f" (it restarted {self._name_line(n.started)})"
-            error = BrokenRuleError(broken.rule, text, broken.earlier)
+            error = type(broken)(broken.rule, text, broken.earlier)
             raise error.by(n.server.name, self._line) from None
+
+    def describe(self, node: int) -> str:
+        """Returns a node's term, vote and log, as far as its answers have shown them."""
+        s = self._nodes[node].server
+        text = f"term {s.term}, " + ("no vote" if s.vote == NOBODY else f"voted for node {s.vote}")
+        if not self._follows_logs:
+            return text
+        last = s.log.last
+        terms = " ".join(str(s.log.term_at(i) or "?") for i in range(max(1, last - 11), last + 1))
+        log = f"log up to index {last} (terms {'… ' * (last > 12)}{terms})" if last else "empty log"
+        return f"{text}, {log}"
 
     def _event(self, n: _Node, kind: str = "state", **shown: Any) -> RaftEvent:
         return RaftEvent(self._line, n.server.name, kind, **shown)
@@ -318,6 +341,9 @@ class Judge(Replay):
         settled = to in (s.vote, self._leaders.get(s.term, (NOBODY,))[0])
         longest, s.log = s.log, s.log.prefix(0 if settled else n.sure)
         s.request = Request(m, self._line, Log(), s.log, 0)
+        has_lost = s.vote == s.name and n.followed == s.term
+        if has_lost and not self._strict:
+            self.harmless, s.vote = "one_vote_per_term", NOBODY
         try:
             self._grant_vote(s, self._event(n), to)
         except BrokenRuleError as broken:
@@ -326,6 +352,8 @@ class Judge(Replay):
                     f"grants its vote of term {s.term} to node {to}, but it had granted it to "
                     f"itself {self._name_line(broken.earlier)}"
                 )
+                if has_lost:
+                    raise HarmlessError(broken.rule, broken.description, broken.earlier) from None
             if broken.rule != "vote_for_up_to_date_log":
                 raise
             # The node may have compared the logs wrongly, or may have dropped the entry.
@@ -368,7 +396,7 @@ class Judge(Replay):
         if term > s.term:
             self._enter_term(n, min(body["term"], term))
         if kind in _FROM_LEADER and body["term"] == s.term:
-            n.heard = s.term
+            n.heard = n.followed = s.term
             if self._follows_logs and body.get("entries") and not replies:
                 self._stop_following_logs("an AppendEntries gets no AppendEntriesReply at once")
             if self._follows_logs and s.log != self._leader_logs[s.term]:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
+import functools
+import math
 import os
 import re
 import select
@@ -28,6 +31,8 @@ MAX_STDERR = 32_000_000
 _OVERDUE_MEMORY_CHECK_S = 0.1
 #: How often it is measured otherwise. That takes a look at all processes of the machine.
 _ROUTINE_MEMORY_CHECK_S = 1.0
+#: The record of the answers may always take this much memory.
+_MIN_RECORD_MB = 150
 _CHUNK_BYTES = 65_536
 _SHOWN_LINES = 25
 _ADVICE = "print debugging output to stderr, because stdout is only for the answers"
@@ -54,6 +59,34 @@ class ProgramError(RuntimeError):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.kind, str(self))
+
+
+class LimitError(Exception):
+    """Raised when a test has used up its time, or the memory for its record of the answers."""
+
+
+@dataclasses.dataclass
+class Limits:
+    """The limits of one test, as `test_raft` describes them. They count from their first use."""
+
+    timeout_s: float = 10.0
+    memory_mb: int = 1000
+    time_limit_s: float = math.inf
+
+    @functools.cached_property
+    def _start(self) -> tuple[float, int]:
+        return time.monotonic(), system.own_memory()
+
+    def check(self) -> None:
+        """Raises `LimitError` if the time is up, or if the lab's own memory has grown too much."""
+        started_s, memory = self._start
+        if time.monotonic() > started_s + self.time_limit_s:
+            raise LimitError(f"the time limit of {self.time_limit_s:g} s ended the test early")
+        if system.own_memory() > memory + 1e6 * (most := max(self.memory_mb, _MIN_RECORD_MB)):
+            raise LimitError(
+                f"the test ended early, because the program's answers took more than {most} MB of "
+                "the lab's memory; store and send less, or raise --memory (memory_mb in Python)"
+            )
 
 
 class Process:
@@ -127,6 +160,14 @@ class Process:
     def close(self) -> None:
         """Kills the process and everything that it has started."""
         self._family.close()
+
+    def take_prints(self) -> list[str]:
+        """Returns the last lines that the process has written to stderr since the last call."""
+        self._read_stderr()
+        lines = self._stderr_tail.decode(errors="replace").splitlines()
+        self._stderr_tail = b""
+        kept = [shown(line.expandtabs(4), 300) for line in lines[-_SHOWN_LINES:]]
+        return ["…", *kept] if len(lines) > len(kept) else kept
 
     def error(self, kind: str, sentence: str) -> ProgramError:
         """Ends the process, and returns an error that shows the end of its standard error."""

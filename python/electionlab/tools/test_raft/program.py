@@ -114,6 +114,8 @@ class Program(UserProtocol):
         self.playing: Callable[[], Any] = lambda: None
         #: Whether each step is judged as it happens. Otherwise the invariants always hold.
         self.judges_at_once = True
+        #: Whether a harmless violation breaks an invariant too.
+        self.strict = True
         #: The last history that was judged, with its judge.
         self._judges: dict[History | None, Judge] = {}
 
@@ -170,6 +172,6 @@ class Program(UserProtocol):
         if judge is None and (judge := self._judges.pop(history.before, None)):
             judge.read([history.step])
         elif judge is None:
-            judge = Judge(self.nodes).read(history.steps())
+            judge = Judge(self.nodes, strict=self.strict).read(history.steps())
         self._judges = {history: judge}
         return judge

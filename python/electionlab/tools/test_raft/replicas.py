@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable
 from typing import Any
@@ -9,7 +10,14 @@ from typing import Any
 from electionlab import _core
 from electionlab._util.untrusted import shown
 from electionlab.tools.test_raft.answers import JUDGED_FIELDS, checked_answer
-from electionlab.tools.test_raft.process import Begun, Process, ProgramError, line_of
+from electionlab.tools.test_raft.process import (
+    Begun,
+    LimitError,
+    Limits,
+    Process,
+    ProgramError,
+    line_of,
+)
 from electionlab.tools.test_raft.steps import Step
 
 #: How many recent steps are kept although no cluster needs them. Shrinking reuses their answers.
@@ -22,10 +30,6 @@ class NotRepeatableError(ValueError):
     """Raised when a run cannot go on from an earlier state, because the program now differs."""
 
 
-class OutOfTimeError(Exception):
-    """Raised for a request after `Replicas.deadline`."""
-
-
 class Replicas(_core.StepRecord):
     """Answers requests from the record of earlier steps, and asks the program for new ones.
 
@@ -36,6 +40,8 @@ class Replicas(_core.StepRecord):
         asked: How many requests the program has answered.
         launched: How many processes have been started.
         deadline: The value of `time.monotonic` after which the program is asked nothing more.
+        limits: The limits of the running test, or None. They are checked about once a second, and
+            at each long answer.
         election_only: Whether to act as if the program had said that it only elects.
         difference: The first sign that the program does not repeat itself, or "".
     """
@@ -44,6 +50,7 @@ class Replicas(_core.StepRecord):
         super().__init__(nodes, _RECENT_STEPS_KEPT, JUDGED_FIELDS, kinds)
         self._launch, self._nodes = launch, nodes
         self.launched = 0
+        self.limits: Limits | None = None
         self.election_only = False
         self.difference = ""
 
@@ -74,7 +81,9 @@ class Replicas(_core.StepRecord):
         self, node: int, request: dict[str, Any], begun: Begun | None = None
     ) -> dict[str, Any]:
         if time.monotonic() > self.deadline:
-            raise OutOfTimeError
+            raise LimitError
+        if self.limits:
+            self.limits.check()
         if node not in self._processes:
             self._processes[node] = self._launch()
             self.launched += 1
@@ -148,6 +157,22 @@ class Replicas(_core.StepRecord):
                 return False
         self._at[node] = target
         return True
+
+    def prints(self, steps: list[Step]) -> list[list[str]]:
+        """Repeats one node's steps in new processes, and returns what it prints in each.
+
+        The list ends early if the program answers differently, because that would be another run.
+        """
+        found: list[list[str]] = []
+        with contextlib.suppress(ProgramError, LimitError):
+            for step in steps:
+                if step.before is None:
+                    self.close(step.node)
+                if self._ask(step.node, step.request) != step.answer:
+                    break
+                found.append(self._processes[step.node].take_prints())
+        self.close()
+        return found
 
     def close(self, *nodes: int) -> None:
         """Ends the processes of these nodes, or of all. They start again when they are needed."""

@@ -1,4 +1,4 @@
-"""Plays the schedules against a program, until it breaks a rule or has passed them all."""
+"""Plays all schedules against a program, and grades the rules that it breaks."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ import math
 import os
 import shutil
 import sys
-import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -24,13 +23,20 @@ from electionlab.tools.test_raft import EXAMPLE, course, safety
 from electionlab.tools.test_raft import progress as liveness
 from electionlab.tools.test_raft.golang import NotInstalledError
 from electionlab.tools.test_raft.judge import ONLY_ELECTS
-from electionlab.tools.test_raft.process import ProgramError, require_processes
+from electionlab.tools.test_raft.process import LimitError, Limits, ProgramError, require_processes
 from electionlab.tools.test_raft.program import Program
-from electionlab.tools.test_raft.replicas import NotRepeatableError, OutOfTimeError
+from electionlab.tools.test_raft.replicas import NotRepeatableError
 from electionlab.tools.test_raft.result import RaftTest
 from electionlab.tools.test_raft.schedule import Outcome, Schedule
 from electionlab.tools.test_raft.shrinking import shrunk, work_limit
-from electionlab.tools.test_raft.statements import STATEMENTS
+from electionlab.tools.test_raft.statements import (
+    CAUSES,
+    HARMLESS,
+    HARMS,
+    SLOWS,
+    STATEMENTS,
+    UNSAFE,
+)
 from electionlab.tools.test_raft.steps import History, Step
 from electionlab.tools.test_raft.story import Story
 
@@ -65,7 +71,7 @@ def test_raft(
     memory_mb: int = 1000,
     progress: bool | CountCallback | None = None,
 ) -> RaftTest:
-    """Runs a Raft in virtual time, tries to break it, and shrinks the first failing run.
+    """Runs a Raft in virtual time, tries to break it, and shrinks the most harmful failing run.
 
     The program runs with your rights, so use a sandbox for a program that you do not trust.
 
@@ -82,7 +88,8 @@ def test_raft(
             False.
         time_limit_s: The real seconds after which the test ends without a verdict.
         timeout_s: The real seconds that the program may take for one answer.
-        memory_mb: The memory that each of the program's processes may use, in MB.
+        memory_mb: The memory that each of the program's processes may use, in MB. The lab's
+            record of the answers may use as much again, or 150 MB if that is more.
         progress: Whether to show a bar, or a function of the finished and the planned runs. By
             default, a bar appears after two seconds.
 
@@ -114,34 +121,35 @@ def test_raft(
         words += ["--example"] if given == [str(EXAMPLE)] else given
         return " ".join(["electionlab test-raft", *map(system.shell_word, words)])
 
-    test = _Test(election_only, restarts)
+    test, limits = _Test(election_only, restarts), Limits(timeout_s, memory_mb, time_limit_s)
     with count_progress(progress, "run") as report, _collect_garbage_rarely():
         try:
-            command, env = test.prepare(given)
-            deadline = time.monotonic() + time_limit_s
+            command, env = test.prepare(given, limits)
 
             def launch(nodes: int) -> Program:
                 made = Program(command, nodes, env=env, timeout_s=timeout_s, memory_mb=memory_mb)
-                made._replicas.deadline, made._replicas.election_only = deadline, election_only
-                made.may_restart = test.restarts
+                made._replicas.limits, made._replicas.election_only = limits, election_only
+                made.may_restart, made.strict = test.restarts, False
                 return made
 
             found = test.play(launch, [schedule] if schedule else [*SCHEDULES], seed, runs, report)
         except ProgramError as error:
             found = test.misbehaviour(error)
-        except NotInstalledError as error:
+        except (NotInstalledError, LimitError, _UnjudgedError) as error:
             found = _unknown_verdict(str(error))
-        except OutOfTimeError:
-            found = _unknown_verdict(f"the time limit of {time_limit_s:g} s ended the test early")
         finally:
             test.close()
-    if "rule" in found:
-        statement = STATEMENTS[found["rule"]]
-        found |= {"statement": statement.sentence, "paper": statement.paper}
-    if found["verdict"] == "failed" and test.current:
-        (schedule, seed), runs = test.current, 1
-        found["schedule"] = schedule
-    return RaftTest(**found, **test.coverage(), seed=seed, repeat=repeat(schedule, seed, runs))
+    complete, coverage = found["verdict"] == "passed", test.coverage()
+    findings = sorted(test.findings.values(), key=lambda finding: _rank(finding["harm"]))
+    for finding in findings:
+        finding["repeat"] = repeat(finding["schedule"], finding["seed"], 1)
+    if test.worst:
+        if not complete and found is not test.worst:
+            coverage["notes"] += (f"other faults may be hidden: {found['sentence']}",)
+        found = test.worst | {"notes": coverage["notes"] + test.worst.get("notes", ())}
+        found |= findings[0] | {"paper": STATEMENTS[findings[0]["rule"]].paper}
+    whole = {"seed": seed, "repeat": repeat(schedule, seed, runs)}
+    return RaftTest(**coverage | whole | found, findings=tuple(findings), complete=complete)
 
 
 # Otherwise pytest would collect this function from every test file that imports it.
@@ -185,6 +193,26 @@ def _unknown_verdict(sentence: str) -> dict[str, Any]:
     return {"verdict": "unknown", "sentence": sentence}
 
 
+def _rank(harm: str) -> int:
+    return list(HARMS).index(harm)
+
+
+class _UnjudgedError(Exception):
+    """Raised if a program's answers make the lab itself fail."""
+
+
+@contextlib.contextmanager
+def _surviving_any_answer() -> Iterator[None]:
+    try:
+        yield
+    except (ProgramError, LimitError):
+        raise
+    except Exception as error:
+        raise _UnjudgedError(
+            f"the lab could not follow the program's answers ({error!r:.300})"
+        ) from error
+
+
 class _Test:
     """The state of one test. Its methods return a verdict as some attributes of `RaftTest`."""
 
@@ -194,23 +222,26 @@ class _Test:
         self._requested_test = election_only, restarts
         #: The schedule and the seed of the latest run.
         self.current: tuple[str, int] | None = None
+        #: The first of each rule's worst violations, in the order in which they were found.
+        self.findings: dict[str, dict[str, Any]] = {}
+        #: The verdict for the first of the worst findings.
+        self.worst: dict[str, Any] | None = None
         self._programs: dict[int, Program] = {}
-        self._has_answered = False
+        self._has_answered = self._is_course = False
         self._runs: dict[str, int] = {}
         self._missed_situations: dict[str, Counter[str]] = {}
-        #: How many runs reached their situation and were checked for all rules.
-        self._conclusive_runs = 0
         self._totals: Counter[str] = Counter()
         self._unchecked_rules: dict[str, list[str]] = {}
         self._notes: list[str] = []
         self._warnings: dict[str, str] = {}
         self._is_repeatable: bool | None = None
 
-    def prepare(self, words: list[str]) -> tuple[Sequence[str], Any]:
+    def prepare(self, words: list[str], limits: Limits) -> tuple[Sequence[str], Any]:
         """Returns the command and the environment of a node, and builds a folder's program."""
         require_processes()
         if len(words) == 1 and os.path.isdir(words[0]):
-            built = course.build(Path(words[0]))
+            built = course.build(Path(words[0]), limits)
+            self._is_course = True
             self._notes += built.notes
             self.restarts &= built.restarts
             return built.command, built.env
@@ -222,7 +253,7 @@ class _Test:
         for program in self._programs.values():
             program.close()
             # The user may go on with the result's cluster.
-            program._replicas.deadline = math.inf
+            program._replicas.deadline, program._replicas.limits = math.inf, None
 
     def play(
         self,
@@ -232,10 +263,11 @@ class _Test:
         runs: int | None,
         report: CountCallback,
     ) -> dict[str, Any]:
-        """Plays one run of each schedule in turn, until one fails or all have had their runs."""
+        """Plays the schedules in turn. The verdict says only whether all could be tested."""
         first = self._programs[3] = launch(3)
         start = Cluster(first, seed=seed, record=False)
-        start.step()
+        with _surviving_any_answer():
+            start.step()
         self._has_answered = True
         self.election_only |= bool(start.history.step.start.get("election_only"))
         if self.election_only:
@@ -257,23 +289,29 @@ class _Test:
                 if nodes not in self._programs:
                     self._programs[nodes] = launch(nodes)
                 self.current = name, seed + number
-                self._programs[nodes]._replicas.forget()
-                outcome = SCHEDULES[name].play(self._programs[nodes], seed + number, False)
-                self._count_outcome(name, outcome)
-                if _broken_rule(outcome):
-                    self._check_repeatability(launch(nodes), outcome)
-                    return self._failure_verdict(outcome)
-        self._check_repeatability(launch(nodes), outcome)
+                with _surviving_any_answer():
+                    self._programs[nodes]._replicas.forget()
+                    outcome = self._play_again(self._programs[nodes], False)
+                    self._count_outcome(name, outcome)
+                    if self._grade(outcome, launch) or (self._runs == planned and not self.worst):
+                        self._check_repeatability(launch(nodes), outcome)
         total = sum(self._runs.values())
         count = counted(total, "run")
-        subject = "no rule of elections" if self.election_only else "no rule"
+        subject = "no other rule" if self.findings else "no rule"
+        subject += " of elections" if self.election_only else ""
         sentence = f"{subject} was broken in {count}"
         sentence += "" if self.restarts else " without restarts"
-        if 2 * self._conclusive_runs < total:
-            rest = "it" if total == 1 else f"{total - self._conclusive_runs:,} of them"
-            return _unknown_verdict(
-                f"{sentence}, but {rest} missed the situation or left rules unchecked"
-            )
+        gaps = [why for each in self._unchecked_rules.values() for why in each]
+        if gap := next((why for why in gaps if why != ONLY_ELECTS), None):
+            return _unknown_verdict(f"{sentence}, but some rules were not checked, because {gap}")
+        if 2 * (missed := sum(map(Counter.total, self._missed_situations.values()))) > total:
+            rest = "it" if total == 1 else f"{missed:,} of them"
+            return _unknown_verdict(f"{sentence}, but {rest} missed the situation")
+        if (
+            self.findings.keys() & {"majority_elects", "majority_commits"}
+            and not (self._totals["elections" if self.election_only else "commits"])
+        ):
+            return _unknown_verdict(f"{sentence}, but the program made no progress in any")
         lacks = {}
         if self.election_only != self._requested_test[0]:
             lacks["has no log"] = "--election-only", "election_only=True"
@@ -287,6 +325,41 @@ class _Test:
                 "Python)"
             )
         return {"verdict": "passed", "sentence": sentence}
+
+    def _add_finding(self, rule: str, harm: str) -> bool:
+        """Notes a violation in the latest run, and returns whether it is the worst so far."""
+        ranks = {name: _rank(finding["harm"]) for name, finding in self.findings.items()}
+        if _rank(harm) < ranks.get(rule, len(HARMS)):
+            schedule, seed = self.current or (None, 0)
+            self.findings.pop(rule, None)
+            self.findings[rule] = {
+                "rule": rule,
+                "harm": harm,
+                "statement": STATEMENTS[rule].sentence,
+                "cause": CAUSES[rule],
+                "schedule": schedule,
+                "seed": seed,
+            }
+        is_worst = all(_rank(harm) < rank for rank in ranks.values())
+        if is_worst:
+            # This stands if the lab cannot finish the description.
+            self.worst = {"verdict": "failed", "sentence": "the run could not be shown"}
+        return is_worst
+
+    def _grade(self, outcome: Outcome, launch: Callable[[int], Program]) -> bool:
+        """Notes the violations of a run. Shrinks it and returns True if it is the worst so far."""
+        history, nodes = outcome.cluster.history, outcome.cluster.protocol.nodes
+        harmless = self._programs[nodes]._judge(history).harmless
+        rule, worst = _broken_rule(outcome), self.worst
+        if rule and self._add_finding(rule, UNSAFE if history.broken else SLOWS):
+            self.worst = self._failure_verdict(self._programs[nodes], outcome)
+        if harmless and self._add_finding(harmless, HARMLESS):
+            # This program has the same record of answers, but its run ends at the violation.
+            strict = launch(nodes)
+            strict.strict, strict._replicas = True, self._programs[nodes]._replicas
+            if _broken_rule(again := self._play_again(strict, False)) == harmless:
+                self.worst = self._failure_verdict(strict, again)
+        return self.worst is not worst
 
     def _play_again(self, program: Program, record: bool) -> Outcome:
         assert self.current is not None
@@ -311,7 +384,6 @@ class _Test:
         )
         gaps = self._programs[outcome.cluster.protocol.nodes]._judge(history).gaps
         self.election_only |= ONLY_ELECTS in gaps.values()  # any node may say so at any start
-        self._conclusive_runs += not outcome.missed and set(gaps.values()) <= {ONLY_ELECTS}
         for rule, reason in gaps.items():
             self._unchecked_rules.setdefault(rule, []).append(reason)
 
@@ -321,19 +393,17 @@ class _Test:
         def answers(history: History) -> list[Any]:
             return [(step.key, step.answer) for step in history.steps()]
 
-        with fresh, contextlib.suppress(OutOfTimeError):
+        with fresh, contextlib.suppress(LimitError):
             try:
                 again = self._play_again(fresh, False).cluster.history
                 self._is_repeatable = answers(again) == answers(outcome.cluster.history)
             except (ProgramError, NotRepeatableError):
                 self._is_repeatable = False
 
-    def _failure_verdict(self, outcome: Outcome) -> dict[str, Any]:
+    def _failure_verdict(self, program: Program, outcome: Outcome) -> dict[str, Any]:
         show_status("shrinking a failing run")
-        program, stops = (
-            self._programs[outcome.cluster.protocol.nodes],
-            (OutOfTimeError, ProgramError, NotRepeatableError),
-        )
+        stops = LimitError, ProgramError, NotRepeatableError
+        notes = []
         shortest, finished = outcome, True
         # `outcome` keeps its answers in the record, so the replay need not ask the program.
         with contextlib.suppress(*stops):
@@ -348,22 +418,31 @@ class _Test:
         if cluster._records and cluster.history.broken:
             cluster, finished = shrunk(cluster, program._replicas)
         if not finished:
-            self._notes.append("shrinking stopped early, so some steps may be needless")
+            notes.append("shrinking stopped early, so some steps may be needless")
         stored = any("store" in step.answer for step in outcome.cluster.history.steps())
         if _count_restarts(cluster.history.steps()) and not stored:
-            self._notes.append(
+            notes.append(
                 "a node restarted, and the program stored nothing in this run. If you have not "
                 "written that part yet, test the rest with --no-restarts (restarts=False in Python)"
             )
         found = {"verdict": "failed", "cluster": cluster if cluster._records else None}
         if shortest.stall and not cluster.history.broken:
-            return found | shortest.stall._asdict()
+            return found | shortest.stall._asdict() | {"notes": tuple(notes)}
         history = cluster.history
         story, broken = Story(history), history.broken
         what, _, output = history.step.crash.partition("\n")
         before = len(Story(outcome.cluster.history).lines)
+        node = int(broken.server)
+        own = {n: s for n, s in enumerate(history.steps(), 1) if s.node == node and not s.crash}
+        prints = dict(zip(own, program._replicas.prints(list(own.values())), strict=False))
+        if len(prints) < len(own):
+            notes.append(f"node {node}'s steps could not be repeated, so prints may be missing")
+        if self._is_course:
+            notes.append(f"the lab counts from 1, so node {node} is your rf.me == {node - 1}")
         return found | {
-            "rule": broken.rule,
+            "node": node,
+            "prints": tuple(tuple(prints.get(line, ())) for line in story.lines),
+            "notes": tuple(notes),
             "output": output,
             "sentence": what or story.violation(),
             "steps": tuple(story.sentences),
@@ -379,22 +458,26 @@ class _Test:
             error.kind == "crash" and not self._has_answered
         ):
             return found
+        if not self._add_finding(_RULE_BY_ERROR_KIND[error.kind], UNSAFE):
+            return found
+        self.worst = found = found | {"verdict": "failed"}
         if self.current:
             program = self._programs[SCHEDULES[self.current[0]].nodes]
             # The error's traceback keeps the cluster alive.
             if cluster := program.playing():
-                found["steps"] = tuple(Story(cluster.history).sentences)
-                found["cluster"] = (
-                    cluster if cluster._records else self._replay_with_trace(program, cluster)
-                )
-        return found | {"verdict": "failed", "rule": _RULE_BY_ERROR_KIND[error.kind]}
+                with contextlib.suppress(_UnjudgedError), _surviving_any_answer():
+                    found["steps"] = tuple(Story(cluster.history).sentences)
+                    found["cluster"] = (
+                        cluster if cluster._records else self._replay_with_trace(program, cluster)
+                    )
+        return found
 
     def _replay_with_trace(self, program: Program, cluster: Cluster) -> Cluster | None:
         """Replays the latest run from the known answers, up to the request that has none."""
         program._replicas.deadline = -math.inf
         try:
             self._play_again(program, True)
-        except OutOfTimeError:
+        except LimitError:
             again: Cluster = program.playing()
             # The answers of a schedule's earlier trials may have been forgotten.
             if again.history and again.history.latest == cluster.history.latest:

@@ -9,8 +9,8 @@ from typing import Any
 from electionlab.checker import shrinking
 from electionlab.checker.counterexample import STEP_MS, take
 from electionlab.cluster.cluster import Cluster
-from electionlab.tools.test_raft.process import ProgramError
-from electionlab.tools.test_raft.replicas import NotRepeatableError, OutOfTimeError, Replicas
+from electionlab.tools.test_raft.process import LimitError, ProgramError
+from electionlab.tools.test_raft.replicas import NotRepeatableError, Replicas
 from electionlab.tools.test_raft.steps import History, Step
 from electionlab.tools.test_raft.story import changes, is_idle
 
@@ -61,7 +61,7 @@ class _Trials(shrinking.Trials):
     errors = (NotRepeatableError,)
 
     def __init__(self, original: Cluster, replicas: Replicas) -> None:
-        self._rule = original.history.broken.rule
+        self._broken = original.history.broken
         super().__init__(shrinking.by_hand(original, record=False), lambda: self._is_broken)
         self.go_on = work_limit(replicas)
         self.best: list[Move] | None = None
@@ -70,7 +70,7 @@ class _Trials(shrinking.Trials):
 
     def _is_broken(self, cluster: Cluster) -> bool:
         broken = cluster.history and cluster.history.broken
-        if broken and broken.rule == self._rule:
+        if type(broken) is type(self._broken) and broken.rule == self._broken.rule:
             self.history = cluster.history
             return True
         return False
@@ -194,7 +194,7 @@ def shrunk(cluster: Cluster, replicas: Replicas) -> tuple[Cluster, bool]:
     """
     trials, finished = _Trials(cluster, replicas), False
     # A hang in a trial is another bug, and each further one would cost the whole timeout.
-    with contextlib.suppress(_OutOfWorkError, OutOfTimeError, ProgramError):
+    with contextlib.suppress(_OutOfWorkError, LimitError, ProgramError):
         if any(trials.violating(moves) is not None for moves in _starting_versions(cluster)):
             with contextlib.suppress(_OutOfWorkError):
                 shrinking.ddmin(trials.best or [], trials.violating)

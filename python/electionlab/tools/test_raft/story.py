@@ -9,7 +9,7 @@ from typing import Any
 
 from electionlab._util.text import listed
 from electionlab._util.untrusted import shown
-from electionlab.tools.test_raft.judge import Judge
+from electionlab.tools.test_raft.judge import HarmlessError, Judge
 from electionlab.tools.test_raft.steps import History, Step
 
 #: How many receivers, entries or values a sentence lists.
@@ -30,6 +30,7 @@ class Story:
         self.lines: list[int] = []
         steps = self._steps = history.steps() if history else []
         broken = history.broken if history else None
+        self._strict = broken is None or isinstance(broken, HarmlessError)
         started = set()
         for line, step in enumerate(steps, 1):
             is_routine = is_idle(step) if step.node in started else not step.answer.get("send")
@@ -46,9 +47,21 @@ class Story:
         number = bisect.bisect_right(self.lines, line)
         return f"in step {number}" if number else "at the start"
 
+    def _judge(self) -> Judge:
+        return Judge(self._steps[0].request["nodes"], self.at, self._strict)
+
+    def states(self, node: int) -> dict[int, str]:
+        """Returns a node's state after each of its lines before the violation."""
+        judge = self._judge()
+        return {
+            line: judge.describe(node)
+            for line, step in enumerate(self._steps, 1)
+            if not judge.read([step]).broken and step.node == node and not step.is_idle
+        }
+
     def violation(self) -> str:
         """Judges the run again, so that its violation is described by the steps of this story."""
-        broken = Judge(self._steps[0].request["nodes"], self.at).read(self._steps).broken
+        broken = self._judge().read(self._steps).broken
         assert broken is not None
         return f"{self.at(broken.line)}, node {broken.server} {broken.description}"
 

@@ -17,8 +17,8 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.cli import app
 from electionlab.tools.test_raft import EXAMPLE, course, progress, shrinking
-from electionlab.tools.test_raft.judge import CHECKED
-from electionlab.tools.test_raft.statements import STATEMENTS
+from electionlab.tools.test_raft.judge import CHECKED, Judge
+from electionlab.tools.test_raft.statements import CAUSES, STATEMENTS
 from electionlab.tools.test_raft.story import Story
 
 pytestmark = [pytest.mark.needs("posix"), pytest.mark.slow]
@@ -50,7 +50,7 @@ def head_of(page: str) -> Any:
 
 
 def test_every_rule_has_a_statement() -> None:
-    assert set(CHECKED) <= set(STATEMENTS)
+    assert set(CHECKED) <= set(STATEMENTS) == set(CAUSES)
 
 
 def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> None:
@@ -96,6 +96,79 @@ def changed_raft(*changes: tuple[str, str]) -> str:
     return "node.py"
 
 
+_STEP_DOWN = '        self.role = "follower"\n        if self.bug == "vote-cl'
+LOSER_CLEARS_VOTE = (
+    _STEP_DOWN,
+    f'        if self.role == "candidate": self.voted_for = None\n{_STEP_DOWN}',
+)
+
+
+@pytest.mark.parametrize(
+    ("bug", "code", "harms"),
+    [
+        ("", 5, {}),
+        ("timer-not-reset-by-grant", 4, {"grant_resets_timer": "slows elections"}),
+        ("commit-of-old-term", 1, {"commit_in_own_term": "unsafe"}),
+        ("vote-cleared-by-append", 1, {"one_vote_per_term": "unsafe"}),
+    ],
+)
+def test_each_rule_is_listed_with_its_worst_harm(
+    bug: str, code: int, harms: dict[str, str]
+) -> None:
+    exit_code, found = command(
+        "--runs", "1", "--", sys.executable, changed_raft(LOSER_CLEARS_VOTE), bug
+    )
+    harms.setdefault("one_vote_per_term", "harmless")
+    assert [(each["rule"], each["harm"]) for each in found["findings"]] == list(harms.items())
+    assert (exit_code, found["rule"], found["complete"]) == (code, next(iter(harms)), True)
+    assert found["steps"]
+    assert Path(found["html"]).exists()
+
+
+def test_a_run_goes_on_after_a_harmless_violation() -> None:
+    # It also forgets its second vote, which only the rest of the same run shows.
+    forgets = (
+        "self.voted_for = sender",
+        "self.voted_for = None if hasattr(self, 'votes') else sender",
+    )
+    result = el.test_raft(
+        changed_raft(LOSER_CLEARS_VOTE, forgets), schedule="request-after-step-down"
+    )
+    assert (result.rule, result.harm) == ("one_vote_per_term", "unsafe")
+
+
+def test_the_report_and_the_page_show_the_accused_nodes_prints_and_vote() -> None:
+    old = "        is_free = message.term == self.term and self.voted_for"
+    node = changed_raft((old, f"        print(self.node, self.voted_for)\n{old}"))
+    result = el.test_raft([sys.executable, node, "vote-not-stored"], **RESTART)
+    line = f"{result.node} None"
+    assert result.prints == tuple((line,) if "grants" in step else () for step in result.steps)
+    assert str(result).count(line) == 2
+    result.to_html("page.html")
+    head = head_of("page.html")
+    event, state, printed = head["inspected"]["notes"][-1]
+    assert (head["inspected"]["node"], event, printed) == (result.node, head["events"], line)
+    assert re.findall(r"node \d", result.sentence)[-1] in state
+
+
+def test_large_answers_end_the_test_before_they_fill_the_labs_memory() -> None:
+    node = changed_raft(
+        (
+            "        super().on_m",
+            "        self.persist(term=self.term, voted_for=self.voted_for, log=self.log, "
+            "x='x' * 6_000_000)\n        super().on_m",
+        )
+    )
+    result = el.test_raft(node, schedule="random-faults-5", memory_mb=150)
+    assert (result.verdict, "150 MB" in result.sentence) == ("unknown", True)
+
+
+def test_an_error_in_the_lab_gives_no_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Judge, "_judge_vote", lambda *_: 1 / 0)
+    code, found = command("--example")
+    assert (code, "ZeroDivisionError" in found["sentence"]) == (3, True)
+
+
 def test_a_program_that_stores_nothing_is_told_how_to_test_the_rest() -> None:
     node = changed_example("self.persist(term=self.term)", "pass")
     assert "--no-restarts" in str(el.test_raft(node, **RESTART))
@@ -109,7 +182,7 @@ def test_a_program_that_stores_nothing_is_told_how_to_test_the_rest() -> None:
 
 def test_a_program_cannot_pass_by_choosing_a_smaller_test(monkeypatch: pytest.MonkeyPatch) -> None:
     built = course.Built([sys.executable, str(EXAMPLE)], {}, [], restarts=False)
-    monkeypatch.setattr(course, "build", lambda _: built)
+    monkeypatch.setattr(course, "build", lambda *_: built)
     both = {"--election-only", "--no-restarts"}
     for given in ([], ["--election-only"], ["--no-restarts"], [*both]):
         code, found = command(".", "--schedule", "late-votes", *given)
