@@ -72,12 +72,14 @@ class Built(NamedTuple):
         env: The environment variables that it needs.
         notes: Sentences for the user, such as which fields of the messages were not understood.
         restarts: Whether to test restarts, which is pointless if the solution persists nothing.
+        gap: Why a part of the solution cannot be tested, or "".
     """
 
     command: list[str]
     env: dict[str, str]
     notes: list[str]
     restarts: bool
+    gap: str = ""
 
 
 def build(folder: str | os.PathLike[str], limits: Limits | None = None) -> Built:
@@ -114,7 +116,13 @@ def build(folder: str | os.PathLike[str], limits: Limits | None = None) -> Built
             (scratch / program.name).replace(program)
             draft.replace(settings)
     learned = json.loads(_read(settings))
-    return Built([str(program), str(settings)], dict(_ENV), learned["notes"], learned["restarts"])
+    return Built(
+        [str(program), str(settings)],
+        dict(_ENV),
+        learned["notes"],
+        learned["restarts"],
+        learned["gap"],
+    )
 
 
 def _read(file: Path) -> str:

@@ -19,6 +19,8 @@ _NODES = (1, 2, 3)
 _STEP_MS = 20.0
 #: Larger than any term or index of the run, so that a proposed value is known wherever it appears.
 _FIRST_VALUE = 700_001
+#: The only index at which the adapter asks for a snapshot in this run.
+_SNAPSHOT_INDEX = 19
 #: What the names of the fields look like, in lower case and without their struct's name.
 _FIELD_NAME_PATTERNS = {
     "term": r"^(cur\w*|leaders?|candidates?|followers?|voter|peer|my|reply|entry|command)?term$",
@@ -27,6 +29,8 @@ _FIELD_NAME_PATTERNS = {
     "last_log_index": r"last.*(index|idx)|log(index|idx|len)",
     "prev_log_term": r"^p(re|er).*term",
     "prev_log_index": r"^p(re|er).*(index|idx)",
+    "last_included_term": r"term",
+    "last_included_index": r"(last|snap|inclu|base|first|^)(log)?(index|idx)|inclu.*i",
     "vote_granted": r"grant|^(is)?voted?$",
     "success": r"^(is)?(succ|ok$|accept)",
 }
@@ -35,6 +39,7 @@ _ENUM_NAME_PATTERN = r"err|stat|result|code|type|reason|outcome"
 _FIELDS = {
     "RequestVote": (("last_log_term", "last_log_index"), "vote_granted"),
     "AppendEntries": (("leader_commit", "prev_log_term", "prev_log_index"), "success"),
+    "InstallSnapshot": (("last_included_term", "last_included_index"), ""),
 }
 
 Fields = dict[str, Any]
@@ -79,7 +84,10 @@ class _Run:
         self.calls: list[_Call] = []
         #: The index that Start returned and the leader's term, for each proposed value.
         self.proposed: dict[int, tuple[int | None, int]] = {}
-        self.stores = self.blocks = False
+        self.stores = self.blocks = self.compacts = False
+        self.snapshot_calls: list[_Call] = []
+        #: How many leaders there have been up to the snapshot. Each may have added a no-op.
+        self.terms_led = 0
 
     def play(self) -> None:
         for node in _NODES:
@@ -115,6 +123,38 @@ class _Run:
             to = next(node for node in _NODES if node != call.sender)
             self._ask_node(to, op="message", message=call.message, **{"from": call.sender})
 
+    def send_snapshot(self) -> None:
+        """Lets a follower fall behind a snapshot, which the leader of a later term must send."""
+        self._isolated_node = None
+        known, self.calls, term = self.calls, [], 0
+        methods = {call.message["method"] for call in known}
+
+        def new_calls() -> list[_Call]:
+            return [call for call in self.calls if call.message["method"] not in methods]
+
+        try:
+            self._pass_time(10_000 if self.proposed else 0, self._leader)
+            if not (leader := self._leader()):
+                return
+            term = self._answers[leader]["term"]
+            self._isolated_node = leader % len(_NODES) + 1
+            for value in range(1, _SNAPSHOT_INDEX):
+                self._ask_node(leader, op="propose", value=value)
+            self._pass_time(3000, lambda: self.compacts)
+            if self.compacts:
+                self._pass_time(400)
+                self._isolated_node = leader
+                self._pass_time(10_000, self._leader)
+                if successor := self._leader():
+                    self._ask_node(successor, op="propose", value=_SNAPSHOT_INDEX)
+                self._pass_time(5000, lambda: any(call.reply for call in new_calls()))
+        finally:
+            self.terms_led = len({c.term for c in known + self.calls if c.leads and c.term <= term})
+            self.snapshot_calls, self.calls = new_calls(), known
+            for call in self.snapshot_calls:
+                last = {"last_included_index": _SNAPSHOT_INDEX, "last_included_term": term}
+                call.right = {"term": call.term, **last}
+
     def _leader(self) -> int | None:
         leaders = [node for node in _NODES if self._answers[node]["role"] == "leader"]
         return next((node for node in leaders if node != self._isolated_node), None)
@@ -139,6 +179,7 @@ class _Run:
         line = json.dumps({**request, "now_ms": self._now_ms}).encode()
         answer = self._answers[node] = self._processes[node].ask(line)
         self.stores |= "store" in answer
+        self.compacts |= bool(answer.get("store", {}).get("snapshot"))
         self.blocks |= "blocks" in answer
         for sent in answer.get("send", ()):
             message = sent["message"]
@@ -163,7 +204,7 @@ def learn(command: Sequence[str], env: Mapping[str, str], limits: Limits) -> Fie
     Raises:
         ProgramError: The solution misbehaves. A crash counts only if nothing was sent before.
     """
-    notes = []
+    notes, crashed = [], False
     with contextlib.ExitStack() as stack:
         run = _Run(
             {
@@ -176,6 +217,7 @@ def learn(command: Sequence[str], env: Mapping[str, str], limits: Limits) -> Fie
         )
         try:
             run.play()
+            run.send_snapshot()
         except ProgramError as error:
             if error.kind == "hang":
                 sentence = (
@@ -186,6 +228,7 @@ def learn(command: Sequence[str], env: Mapping[str, str], limits: Limits) -> Fie
                 raise ProgramError("hang", sentence + rest) from None
             if error.kind != "crash" or not run.calls:
                 raise
+            crashed = True
             notes.append("The solution crashed in a first, calm run, so less of it is understood.")
     entries, entry = _find_entries(run)
     log = _work_out_right_values(run, entries, entry)
@@ -213,11 +256,19 @@ def learn(command: Sequence[str], env: Mapping[str, str], limits: Limits) -> Fie
     if renumbered:
         notes.append("The solution does not count its no-ops, but the indexes shown here do.")
     methods: dict[str, list[Fields]] = {}
-    for (method, when), (kind, calls) in _group_calls(run.calls).items():
+    groups = _group_calls(run.calls)
+    for call in run.snapshot_calls:
+        call.right["last_included_index"] += run.terms_led if renumbered else 0
+        groups.setdefault((call.message["method"], ()), ("InstallSnapshot", []))[1].append(call)
+    for (method, when), (kind, calls) in groups.items():
         reading = _locate_fields(kind, calls, entries, entry, election_only)
         methods.setdefault(method, []).append({**reading, "when": dict(when)})
         notes += _missing_field_notes(method, reading, election_only)
+    # A snapshot that travels unseen would look like a fault of the log.
+    is_unclear = run.compacts and not (run.snapshot_calls or crashed)
     return {
+        "snapshots": not is_unclear,
+        "gap": "the adapter does not understand the solution's snapshots" if is_unclear else "",
         "election_only": election_only,
         "renumbered": renumbered,
         "methods": methods,
@@ -326,6 +377,7 @@ def _locate_fields(
         if kind == "PreVote" and not _locate_number(name, samples, []):
             samples = [(call.args, call.term + 1) for call in calls]
         trusted = kind != "AppendEntries" or bool(carriers) or not name.startswith("prev")
+        trusted &= name != "last_included_index"  # it may leave out the no-ops
         if source := _locate_number(name, samples, [one["path"] for one in args.values()], trusted):
             args[name] = source
     replies = [call for call in calls if call.reply is not None]
@@ -417,7 +469,9 @@ def _missing_field_notes(method: str, reading: Fields, election_only: bool) -> l
     names, flag = _FIELDS[kind]
     wanted = [*names, "entries"] if kind == "AppendEntries" else names
     found = reading["args"] | reading["reply"]
-    missing = [name for name in (*(() if election_only else wanted), flag) if name not in found]
+    missing = [
+        name for name in (*(() if election_only else wanted), flag) if name and name not in found
+    ]
     if not missing:
         return []
     return [f"No field of {method} was recognized as {' or '.join(missing)}, so less is checked."]

@@ -8,6 +8,8 @@ the rest. Where a step can be read in several ways, it takes the one that favour
 - A request of an earlier term may still be sent, and is compared with the state of that term.
 - A node's log is known only within bounds, which `_Node` describes.
 - A commit index is right if some leader has had the acknowledgements for it.
+- The entries in a snapshot still belong to the log, so taking a snapshot changes nothing.
+- Entries that exist before any leader does are a first log, which all nodes must share.
 """
 
 from __future__ import annotations
@@ -45,7 +47,7 @@ _PERSISTENCE_RULES = (
     "one_vote_per_term", "vote_for_up_to_date_log", "acknowledged_entries_kept",
     "no_committed_entry_lost",
 )  # fmt: skip
-_FROM_LEADER = ("AppendEntries", "Heartbeat")
+_FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
 _REPLY_KINDS = {kind: kind + "Reply" for kind in ("RequestVote", *_FROM_LEADER)}
 _Body = dict[str, Any]
 
@@ -93,6 +95,7 @@ class _Node:
         allowed: The longest log that it has had the right to commit as a leader.
         applied: The last index that it has applied since its start, or 0.
         ever_applied: The highest index that it has ever applied.
+        installed: The highest index of the snapshots that it has accepted.
     """
 
     server: Server
@@ -107,6 +110,7 @@ class _Node:
     allowed: Log = dataclasses.field(default_factory=Log)
     applied: int = 0
     ever_applied: int = 0
+    installed: int = 0
     stores: list[_Write] = dataclasses.field(default_factory=list)
 
 
@@ -144,8 +148,11 @@ class Judge(Replay):
         self._follows_logs = True
         #: Whether a message of an unknown kind was sent. It may do the work of the known ones.
         self._saw_unknown_kind = False
+        self._saw_snapshot = False
         #: The log of each term's leader, as far as it is known.
         self._leader_logs: dict[int, Log] = {}
+        #: The log with which all nodes begin, and whether one has said where it ends.
+        self._first_log, self._knows_first_log = Log(), False
         #: The requests for real votes. Some programs also use RequestVote for their pre-votes.
         self._real_vote_requests: set[Hashable] = set()
         #: For each reply that says yes, the highest index that it may stand for in each term.
@@ -228,6 +235,9 @@ class Judge(Replay):
             n.stores.append(write)
         if term < s.term or (term > s.term and leads and s.role == "leader" and self._has_peers):
             self.judge(self._event(n, term=term, role="leader" if leads else "follower"))
+        if not self._leaders and self._follows_logs:
+            applied = [entry["index"] for entry in answer.get("apply", ())]
+            self._learn_first_log(max([answer.get("commit_index", 0), *applied]))
         sends = answer.get("send", ())
         if op == "message":
             sends = self._handle_message(n, request["from"], request["message"], sends, term)
@@ -273,6 +283,8 @@ class Judge(Replay):
         n.promise, n.hidden = write.promise, write.hidden
         if self._follows_logs:
             s.log, n.stable, s.commit = write.log, write.stable, write.commit
+            if s.log.last < self._first_log.last:
+                s.log, n.stable = self._first_log, self._first_log.last
         self._commits = [c for c in self._commits if c[2].server != s.name or c[2].line < since]
         self._applied_values = {
             i: a for i, a in self._applied_values.items() if a[1] != s.name or a[2] < since
@@ -372,13 +384,17 @@ class Judge(Replay):
     ) -> Sequence[_Body]:
         """Judges the arrival of a message and the reply to it. Returns the other messages."""
         s, kind, sender = n.server, body["kind"], str(source)
-        if kind in ("RequestVoteReply", "AppendEntriesReply"):
+        if kind in ("RequestVoteReply", "AppendEntriesReply", "InstallSnapshotReply"):
             self._count_reply(n, sender, body)
         if (reply_kind := _REPLY_KINDS.get(kind)) is None:
             return sends
+        if _whole_number(body, "term") is None:
+            return sends
         replies, others = [], []
+        # Many libraries acknowledge a snapshot as they do entries.
+        other_kind = "AppendEntriesReply" if kind == "InstallSnapshot" else None
         for sent in sends:
-            if sent["to"] == source and sent["message"]["kind"] == reply_kind:
+            if sent["to"] == source and sent["message"]["kind"] in (reply_kind, other_kind):
                 replies.append(sent["message"])
             else:
                 others.append(sent)
@@ -397,13 +413,17 @@ class Judge(Replay):
             self._enter_term(n, min(body["term"], term))
         if kind in _FROM_LEADER and body["term"] == s.term:
             n.heard = n.followed = s.term
-            if self._follows_logs and body.get("entries") and not replies:
-                self._stop_following_logs("an AppendEntries gets no AppendEntriesReply at once")
+            if self._follows_logs and not replies and (other_kind or _entries(body)):
+                self._stop_following_logs(f"an {kind} gets no {reply_kind} at once")
             if self._follows_logs and s.log != self._leader_logs[s.term]:
                 n.sure = min(n.sure, s.log.common(self._leader_logs[s.term]))
                 n.stable = min(n.stable, n.sure)
         for reply in replies:
-            if not self._says_yes(reply):
+            if reply["kind"] == "InstallSnapshotReply":
+                # Figure 13 has no flag, so only a later term is a refusal.
+                if body["term"] < s.term or not reply.get("success", True):
+                    continue
+            elif not self._says_yes(reply):
                 continue
             if body["term"] < s.term:
                 raise rules.stale_term(sender, body["term"], s.term, s.term_line, self._words)
@@ -416,6 +436,8 @@ class Judge(Replay):
             index = 0
             if kind == "RequestVote":
                 self._judge_vote(n, sender, body)
+            elif self._follows_logs and kind == "InstallSnapshot":
+                index = self._install_snapshot(n, body, _whole_number(reply, "match_index") or 0)
             elif self._follows_logs:
                 index = self._judge_append(n, sender, body, _whole_number(reply, "match_index"))
             self._record_promise(n)
@@ -461,9 +483,9 @@ class Judge(Replay):
 
     def _judge_send(self, n: _Node, to: str, body: _Body, answer: _Body) -> None:
         s, kind = n.server, body["kind"]
-        if kind == "InstallSnapshot":
-            self._stop_following_logs("the program sends snapshots")
-            self._give_up_rules(("applied_in_order",), "the program sends snapshots")
+        self._saw_snapshot |= kind == "InstallSnapshot"
+        if kind == "InstallSnapshot" and _whole_number(body, "term") is None:
+            self._stop_following_logs("InstallSnapshot has no term")
         elif kind in ("RequestVoteReply", "AppendEntriesReply") and self._says_yes(body):
             reason = f"{_with_article(kind)} is not sent in the answer to its request"
             if kind == "RequestVoteReply":
@@ -491,17 +513,27 @@ class Judge(Replay):
 
     def _compare_with_leader_log(self, n: _Node, body: _Body) -> None:
         """Compares a leader's message with the log that it had in the message's term."""
-        term, entries = body["term"], body.get("entries") or ()
-        previous, previous_term = _position(body, "prev_log_index", "prev_log_term")
-        if entries and previous is None:
-            self._stop_following_logs("AppendEntries lacks prev_log_index or prev_log_term")
-            return
+        kind, term, entries = body["kind"], body["term"], _entries(body)
+        previous, previous_term, commit = None, None, body.get("leader_commit", 0)
+        if kind != "Heartbeat":
+            at = "prev_log" if kind == "AppendEntries" else "last_included"
+            previous, previous_term = _position(body, f"{at}_index", f"{at}_term")
+            if previous is None and (entries or kind == "InstallSnapshot"):
+                self._stop_following_logs(f"{kind} lacks {at}_index or {at}_term")
+                return
         if previous is not None:
+            commit = previous if kind == "InstallSnapshot" else commit
+            if previous > self._leader_logs[term].last and previous_term != term:
+                description = (
+                    f"names in an {kind} an entry {previous} of term {previous_term}, which it "
+                    "does not have"
+                )
+                raise BrokenRuleError("message_matches_state", description)
             end = previous + len(entries)
             log = self._reveal_entries(n, term, end)
             if end > n.sure and (n.server.role, n.server.term) == ("leader", term):
                 n.sure, n.sure_line = end, self._line
-            self._check_entry_term("an AppendEntries", log, previous, previous_term)
+            self._check_entry_term(f"an {kind}", log, previous, previous_term)
             for index, entry in enumerate(entries, previous + 1):
                 self._check_entry_term("an AppendEntries", log, index, entry["term"])
                 value = entry.get("value")
@@ -514,7 +546,7 @@ class Judge(Replay):
                         f"but that entry was {_value_text(first)} {self._name_line(line)}"
                     )
                     raise BrokenRuleError("log_matching", description, line)
-        if (commit := body.get("leader_commit", 0)) > n.server.commit:
+        if commit > n.server.commit:
             self._judge_commit(n, self._leader_logs[term], commit)
 
     def _reveal_entries(self, n: _Node, term: int, last: int) -> Log:
@@ -526,14 +558,24 @@ class Judge(Replay):
         return self._leader_logs[term]
 
     def _check_entry_term(self, message: str, log: Log, index: int, term: int | None) -> None:
-        if index and log.term_at(index) != term:
+        if index and log.term_at(index) not in (term, None):
             description = (
                 f"says in {message} that its entry {index} is from term {term}, but it is from "
                 f"term {log.term_at(index)}"
             )
             raise BrokenRuleError("message_matches_state", description)
 
+    def _learn_first_log(self, last: int) -> None:
+        """Notes that a node has this many entries, in case no leader can have made them."""
+        if not (self._knows_first_log or self._leaders) and last > self._first_log.last:
+            self._first_log = Log().extended(last, None)
+            for n in self._nodes.values():
+                n.server.log = n.allowed = self._first_log
+                n.sure = n.stable = last
+
     def _check_log_end(self, n: _Node, last: int, says: str) -> None:
+        self._learn_first_log(last)
+        self._knows_first_log = True
         s = n.server
         if last < n.sure:
             rule = "leader_append_only" if s.role == "leader" else "acknowledged_entries_kept"
@@ -581,6 +623,18 @@ class Judge(Replay):
         if match > n.stable:
             n.sure, n.stable, n.sure_line = max(n.sure, match), match, self._line
         return match
+
+    def _install_snapshot(self, n: _Node, body: _Body, match: int) -> int:
+        """Follows Figure 13 for an accepted snapshot. Returns the index that it acknowledges."""
+        s, leaders, last = n.server, self._leader_logs[body["term"]], body["last_included_index"]
+        if body.get("done") is False:
+            return 0
+        # A node that has the last entry keeps its whole log (step 6). The others need not show the
+        # snapshot at once, because a majority has its entries without them.
+        if not s.log.agrees(leaders, last):
+            s.log, n.hidden = leaders.prefix(last), None
+        n.installed = max(n.installed, last)
+        return int(max(match, last) if s.log.agrees(leaders, match) else last)
 
     # --- commits and applied values ---
 
@@ -638,12 +692,16 @@ class Judge(Replay):
                 f"applies {_value_text(value)} at index {index}, which holds {_value_text(entry)}"
             )
             raise BrokenRuleError("state_machine_safety", description)
+        if self._saw_snapshot and not self._follows_logs:
+            self._give_up_rules(("applied_in_order",), self.gaps["log_matching"])
         if "applied_in_order" not in self.gaps:
             if 0 < index <= n.applied:
                 description = f"applies entry {index} after entry {n.applied}, without a restart"
                 raise BrokenRuleError("applied_in_order", description)
             # After a restart, a node may begin again or go on. It need not apply no-ops.
-            for skipped in range((n.applied or n.ever_applied) + 1, min(index, 1_000_000)):
+            for skipped in range(
+                max(n.applied or n.ever_applied, n.installed) + 1, min(index, 1_000_000)
+            ):
                 if self._is_proposed(self._committed_value(skipped)):
                     description = f"applies entry {index} before entry {skipped}"
                     raise BrokenRuleError("applied_in_order", description)
@@ -657,10 +715,15 @@ def _whole_number(fields: _Body, name: str) -> int | None:
 
 def _position(body: _Body, index_name: str, term_name: str) -> tuple[int | None, int | None]:
     """Returns the index and term of an entry that a message names, or None twice."""
-    index, term = body.get(index_name), body.get(term_name, -1)
+    index, term = _whole_number(body, index_name), _whole_number(body, term_name)
     if index == 0:
         return 0, 0
-    return (None, None) if index is None or term < 0 else (index, term)
+    return (None, None) if index is None or term is None else (index, term)
+
+
+def _entries(body: _Body) -> Sequence[_Body]:
+    """Returns a message's entries. In other kinds, a field of that name may hold anything."""
+    return body.get("entries") or () if body["kind"] == "AppendEntries" else ()
 
 
 def _check_commit_index(step: Step) -> None:
@@ -682,7 +745,7 @@ def _message_key(sender: str, receiver: str, body: _Body) -> Hashable:
 
 
 def _with_article(kind: str) -> str:
-    return f"an {kind}" if kind.startswith("A") else f"a {kind}"
+    return f"an {kind}" if kind.startswith(("A", "I")) else f"a {kind}"
 
 
 def _value_text(value: Any) -> str:

@@ -228,6 +228,7 @@ class _Test:
         self.worst: dict[str, Any] | None = None
         self._programs: dict[int, Program] = {}
         self._has_answered = self._is_course = False
+        self._adapter_gap = ""
         self._runs: dict[str, int] = {}
         self._missed_situations: dict[str, Counter[str]] = {}
         self._totals: Counter[str] = Counter()
@@ -241,7 +242,7 @@ class _Test:
         require_processes()
         if len(words) == 1 and os.path.isdir(words[0]):
             built = course.build(Path(words[0]), limits)
-            self._is_course = True
+            self._is_course, self._adapter_gap = True, built.gap
             self._notes += built.notes
             self.restarts &= built.restarts
             return built.command, built.env
@@ -295,6 +296,8 @@ class _Test:
                     self._count_outcome(name, outcome)
                     if self._grade(outcome, launch) or (self._runs == planned and not self.worst):
                         self._check_repeatability(launch(nodes), outcome)
+        if "late-snapshot" in planned and not (self._totals["snapshots"] or self.findings):
+            self._notes.append("the program sent no snapshots, so none were tested")
         total = sum(self._runs.values())
         count = counted(total, "run")
         subject = "no other rule" if self.findings else "no rule"
@@ -302,7 +305,10 @@ class _Test:
         sentence = f"{subject} was broken in {count}"
         sentence += "" if self.restarts else " without restarts"
         gaps = [why for each in self._unchecked_rules.values() for why in each]
-        if gap := next((why for why in gaps if why != ONLY_ELECTS), None):
+        if gap := next(
+            (why for why in gaps if why != ONLY_ELECTS),
+            "" if self.election_only else self._adapter_gap,
+        ):
             return _unknown_verdict(f"{sentence}, but some rules were not checked, because {gap}")
         if 2 * (missed := sum(map(Counter.total, self._missed_situations.values()))) > total:
             rest = "it" if total == 1 else f"{missed:,} of them"
@@ -378,6 +384,9 @@ class _Test:
             requests=history.length,
             elections=len({s.answer["term"] for s in steps if s.answer["role"] == "leader"}),
             commits=len({entry["index"] for s in steps for entry in s.answer.get("apply", ())}),
+            snapshots=sum(
+                s.request.get("message", {}).get("kind") == "InstallSnapshot" for s in steps
+            ),
             restarts=_count_restarts(steps),
             lost_messages=faults["messages_lost"] + faults["messages_cut"],
             duplicated_messages=faults["messages_duplicated"],

@@ -73,6 +73,21 @@ def _late_votes(script: Script) -> None:
     script.wait(a)
 
 
+def _one_short_of_a_quorum(script: Script) -> None:
+    """A node gets time to act on each vote and each copy, before the next one arrives."""
+    node, *others = _shuffled_nodes(script)
+    *votes, last = script.canvass(node, others)
+    for vote in votes:
+        script.deliver(vote)
+        script.wait(node, 20)
+    script.win(node, [last])
+    if script.has_log:
+        value = script.propose(node)
+        for follower in others:
+            script.replicate(node, [follower], value)
+            script.wait(node, 20)
+
+
 def _insist_on_vote(script: Script, request: Sent) -> None:
     """Delivers a vote request. A node that may still trust a leader is asked until it times out."""
     for _ in range(_VOTE_REQUEST_REPEATS if script.sticky else 0):
@@ -319,6 +334,92 @@ def _restart_after_append(script: Script) -> None:
         script.commit(a, [c, b])
 
 
+def _far_behind(script: Script) -> None:
+    """A follower lacks more entries than a leader is likely to send at once."""
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
+    script.propose(a, 110)
+    script.take()
+    script.deliver(script.heartbeat(a, b))
+    # A leader that sends one entry at a time may take longer than this schedule waits.
+    with contextlib.suppress(MissedError):
+        script.commit(a, [b])
+        script.take()
+        _elect_and_commit(script, b, [c])
+
+
+# --- snapshots ------------------------------------------------------------------------------------
+
+
+def _leave_behind(script: Script, a: int, b: int, c: int) -> tuple[list[Sent], Sent | None]:
+    """Commits entries without ``c``. Returns its appends and its snapshot, if any, both taken."""
+    _elect_and_commit(script, a, [b, c])
+    value = script.propose(a, 13)
+    script.wait(a)
+    appends = script.take(a, c)
+    script.replicate(a, [b], value)
+    script.commit(a, [b])
+    script.take()
+
+    def is_repair(m: Sent) -> bool:
+        has_caught_up = m.fields.get("success") is True and script.covers(m.cause, value)
+        return m.kind == "InstallSnapshot" or has_caught_up
+
+    found = script.exchange(a, c, is_repair)
+    return appends, found if found.kind == "InstallSnapshot" else None
+
+
+def _late_snapshot(script: Script) -> None:
+    """A follower must keep the entries after a snapshot (Figure 13, step 6), and not go back."""
+    a, b, c = _shuffled_nodes(script)
+    for what in script.random.sample(["overtaken", "copy", "outdated"], 3):
+        appends, snapshot = _leave_behind(script, a, b, c)
+        if snapshot is None:
+            return
+        if what == "overtaken":
+            for append in appends:
+                script.deliver(append)
+        else:
+            script.deliver(snapshot, keep=True)
+            script.replicate(a, [c], script.propose(a, 2))
+        if what == "outdated":
+            script.commit(a, [c, b], 11)
+        script.take()
+        script.deliver(snapshot)
+        script.wait(c, 50)
+        if script.may_restart and script.random.random() < 0.5:
+            script.restart(c)
+        script.take()
+        _try_to_lead(script, c, [b])
+        a, c = (c, a) if script.role(c) == "leader" else (a, c)
+
+
+def _old_snapshot_reply(script: Script) -> None:
+    """The reply to a snapshot reaches a node that has lost that term, and may lead a later one."""
+    a, b, c = _shuffled_nodes(script)
+    for is_refused in script.random.sample([False, True], 2):
+        _, snapshot = _leave_behind(script, a, b, c)
+        if snapshot is None:
+            return
+        replies = [] if is_refused else script.hold(script.deliver(snapshot))
+        script.commit(a, [b], 11)
+        script.elect(b, [c])
+        script.commit(b, [a])
+        script.take()
+        script.elect(a, [b])
+        script.propose(a)
+        if is_refused:
+            # The request, its sender and the refusal are now of three different terms.
+            script.deliver(script.heartbeat(a, c))
+            script.hold(script.time_out(c))
+            replies = script.hold(script.deliver(snapshot))
+        for reply in replies:
+            script.deliver(reply)
+        script.wait(a)
+        if not is_refused:
+            script.commit(a, [c, b])
+
+
 # --- the random walk ------------------------------------------------------------------------------
 
 
@@ -353,7 +454,7 @@ def _some_election(script: Script) -> None:
     """Lets one or two nodes time out, and a bare majority talk about it, perhaps not to the end."""
     draw = script.random
     node, *others = _shuffled_nodes(script)
-    group = [node, *others[: len(others) // 2]]
+    group = [node, *others[: len(script.nodes) // 2]]
     for _ in range(draw.choice([1, 1, 1, 2])):
         old = script.sent
         for candidate in [*draw.sample(others, draw.choice([0, 0, 1])), node]:
@@ -445,6 +546,20 @@ SCHEDULES: dict[str, Schedule] = {
     "restart-after-append": _directed_schedule(
         "a node restarts just after a commit", 3, _restart_after_append
     )._replace(needs_restart=True),
+    "far-behind": _directed_schedule("a follower lacks 110 entries", 3, _far_behind)._replace(
+        runs=1
+    ),
+    "late-snapshot": _directed_schedule(
+        "an InstallSnapshot arrives after newer entries", 3, _late_snapshot
+    ),
+    "old-snapshot-reply": _directed_schedule(
+        "the reply to an InstallSnapshot arrives in a later term", 3, _old_snapshot_reply
+    ),
+    "quorum-4": Schedule(
+        "votes and copies arrive one by one", 4, 1, scripted(_one_short_of_a_quorum)
+    ),
+    "quorum-7": Schedule("the same with seven nodes", 7, 1, scripted(_one_short_of_a_quorum)),
+    "walk-4": Schedule("random timeouts, late messages and restarts", 4, 1, scripted(_walk)),
     "walk-3": Schedule("random timeouts, late messages and restarts", 3, 8, scripted(_walk)),
     "walk-5": Schedule("the same with five nodes", 5, 4, scripted(_walk)),
 }

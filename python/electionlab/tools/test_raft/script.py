@@ -22,7 +22,14 @@ from electionlab.tools.test_raft.steps import History
 LONG_MS = 10_000.0
 VOTING = ("RequestVote", "RequestVoteReply")
 FROM_LEADER = ("AppendEntries", "Heartbeat")
-_KINDS_WITHOUT_PRE_VOTE = (*VOTING, *FROM_LEADER, "AppendEntriesReply", "HeartbeatReply")
+_KINDS_WITHOUT_PRE_VOTE = (
+    *VOTING,
+    *FROM_LEADER,
+    "AppendEntriesReply",
+    "HeartbeatReply",
+    "InstallSnapshot",
+    "InstallSnapshotReply",
+)
 #: A helper gives up after so many deliveries, heartbeats or timeouts.
 _MAX_DELIVERIES, _MAX_HEARTBEATS, _MAX_TIMEOUTS = 200, 50, 12
 

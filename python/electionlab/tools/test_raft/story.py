@@ -103,6 +103,8 @@ def _name_message(message: dict[str, Any]) -> str:
         if "prev_log_index" in message:
             first = message["prev_log_index"] + 1
             return f"entries {first} to {first + count - 1}" if count > 1 else f"entry {first}"
+    if kind == "InstallSnapshot" and "last_included_index" in message:
+        return f"snapshot (to entry {shown(message['last_included_index'], 20)})"
     return "heartbeat" if kind == "Heartbeat" else shown(kind, 40)
 
 
@@ -121,7 +123,7 @@ def _causes(step: Step) -> list[str]:
     if what.startswith("entr"):
         return [f"gets node {request['from']}'s append{term} with {what}"]
     if what == "heartbeat" and (previous := message.get("prev_log_index")):
-        term += f" after entry {previous}"
+        term += f" after entry {shown(previous, 20)}"
     return [f"gets node {request['from']}'s {what}{term}"]
 
 

@@ -5,6 +5,7 @@ package main
 import (
 	"reflect"
 	"slices"
+	"strings"
 )
 
 type object = map[string]any
@@ -14,6 +15,7 @@ var settings struct {
 	Probe        bool // show the structs as they are
 	ElectionOnly bool `json:"election_only"`
 	Renumbered   bool // Start and ApplyMsg do not count the no-ops in the log
+	Snapshots    bool // call Snapshot, as the course's tester does
 	Methods      map[string][]reading
 }
 
@@ -115,6 +117,9 @@ readings:
 			}
 		}
 		return message, &r
+	}
+	if strings.Contains(strings.ToLower(method), "snap") {
+		return object{"kind": "InstallSnapshot"}, nil
 	}
 	return object{"kind": "Other", "method": method}, nil
 }

@@ -4,7 +4,7 @@
 //go:debug randseednop=0
 
 // Puts an unchanged solution of MIT's course 6.5840 behind the line protocol. It uses only Make,
-// Start, GetState, the RPC handlers, the persister and the channel of applied entries.
+// Start, GetState, Snapshot, the RPC handlers, the persister and the channel of applied entries.
 //
 // testing/synctest supplies the virtual clock. One goroutine runs at a time and none is preempted,
 // so the adapter needs no locks.
@@ -15,6 +15,7 @@ import (
 	"encoding/base64"
 	"encoding/gob"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand"
 	"os"
@@ -114,7 +115,11 @@ func (n *node) start() {
 	go func() {
 		for message := range channel.Seq() {
 			if fields := flat(message, "", object{}); fields[".CommandValid"] == true {
-				n.apply(int(fields[".CommandIndex"].(float64)), fields[".Command"])
+				index := int(fields[".CommandIndex"].(float64))
+				n.next.Apply = append(n.next.Apply, applied{n.place(index), fields[".Command"]})
+				n.takeSnapshot(index)
+			} else if fields[".SnapshotValid"] == true {
+				n.installSnapshot(reflect.Indirect(message))
 			}
 		}
 	}()
@@ -122,6 +127,41 @@ func (n *node) start() {
 		reflect.ValueOf(peers), reflect.ValueOf(start.Node - 1), persister, channel,
 	})
 	n.raft = made[0].Interface().(interface{ GetState() (int, bool) })
+}
+
+// takeSnapshot asks for a snapshot at the same indexes as the course's tester. The judge checks the
+// applied values, so it holds only its index, and what a receiver needs in order to renumber.
+func (n *node) takeSnapshot(index int) {
+	raft, can := n.raft.(interface{ Snapshot(int, []byte) })
+	if can && (settings.Snapshots && index%10 == 9 || settings.Probe && index == 19) {
+		var data bytes.Buffer
+		values, out := []int{}, gob.NewEncoder(&data)
+		for at := 1; settings.Renumbered && at <= n.place(index); at++ {
+			values = append(values, n.disk.Values[at])
+		}
+		must(errors.Join(out.Encode(index), out.Encode(values)))
+		raft.Snapshot(index, data.Bytes())
+	}
+}
+
+// installSnapshot handles a snapshot on the channel. In 2021 and 2022, the service confirmed it.
+func (n *node) installSnapshot(message reflect.Value) {
+	term := int(message.FieldByName("SnapshotTerm").Int())
+	index := int(message.FieldByName("SnapshotIndex").Int())
+	data := message.FieldByName("Snapshot").Bytes()
+	raft, confirms := n.raft.(interface{ CondInstallSnapshot(int, int, []byte) bool })
+	if confirms && !raft.CondInstallSnapshot(term, index, data) {
+		return
+	}
+	takenAt, values, in := 0, []int{}, gob.NewDecoder(bytes.NewReader(data))
+	if errors.Join(in.Decode(&takenAt), in.Decode(&values)) != nil && index > 0 {
+		panic(fmt.Sprint("the service got an empty or damaged snapshot for index ", index))
+	} else if takenAt != max(index, 0) {
+		panic(fmt.Sprint("the service got its snapshot of index ", takenAt, " for index ", index))
+	}
+	for i, value := range values {
+		n.disk.Values[i+1], n.next.Store = value, &n.disk
+	}
 }
 
 // call is the solution's ClientEnd.Call.
@@ -210,9 +250,6 @@ func (n *node) noteValues(request object) {
 	before, known := request["prev_log_index"].(int)
 	if entries, _ := request["entries"].([]object); settings.Renumbered && known {
 		for i, entry := range entries {
-			if n.disk.Values == nil {
-				n.disk.Values = map[int]int{}
-			}
 			value, _ := entry["value"].(int)
 			if noted, known := n.disk.Values[before+1+i]; !known || noted != value {
 				n.disk.Values[before+1+i], n.next.Store = value, &n.disk
@@ -221,14 +258,14 @@ func (n *node) noteValues(request object) {
 	}
 }
 
-// apply reports an applied entry. If the solution renumbers, the no-ops before it are counted.
-func (n *node) apply(index int, value any) {
+// place returns an entry's index in the log. If the solution renumbers, that adds the no-ops.
+func (n *node) place(index int) int {
 	for at := 1; at <= index; at++ {
 		if noted, known := n.disk.Values[at]; known && noted == 0 {
 			index++
 		}
 	}
-	n.next.Apply = append(n.next.Apply, applied{index, value})
+	return index
 }
 
 // finish lets all goroutines run until they wait, and returns what happened.
@@ -259,11 +296,12 @@ func (n *node) finish() answer {
 		a.Role = "candidate"
 	}
 	slices.SortStableFunc(a.Send, func(x, y sent) int { return x.To - y.To })
-	if state := n.persister.ReadRaftState(); !bytes.Equal(state, n.disk.State) {
-		n.disk.State, a.Store = state, &n.disk
-		if p, ok := n.persister.(interface{ ReadSnapshot() []byte }); ok {
-			n.disk.Snapshot = p.ReadSnapshot()
-		}
+	state, snapshot := n.persister.ReadRaftState(), n.disk.Snapshot
+	if p, ok := n.persister.(interface{ ReadSnapshot() []byte }); ok {
+		snapshot = p.ReadSnapshot()
+	}
+	if !bytes.Equal(state, n.disk.State) || !bytes.Equal(snapshot, n.disk.Snapshot) {
+		n.disk.State, n.disk.Snapshot, a.Store = state, snapshot, &n.disk
 	}
 	return a
 }
@@ -273,7 +311,7 @@ func serve(*testing.T) {
 	// Solutions seed from the clock, in seconds or in nanoseconds.
 	time.Sleep(time.Duration(start.Seed%100_000_007) * (time.Second + 1))
 	rand.Seed(int64(start.Seed))
-	n := &node{waiting: map[string]chan []byte{}}
+	n := &node{waiting: map[string]chan []byte{}, disk: disk{Values: map[int]int{}}}
 	n.start()
 	began := time.Now()
 	first := n.finish()
