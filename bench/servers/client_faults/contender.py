@@ -6,12 +6,18 @@ command runs in a thread of its own. Times are those of the machine's monotonic 
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import importlib
 import itertools
 import json
 import logging
+import os
+import runpy
+import select
+import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -24,6 +30,22 @@ EXPECTED = {
     "leader": {"UnavailableError"},
     "put": {"NotLeaderError", "ClosedError"},
 }
+#: The program under the command. It ignores SIGTERM, and keeps saying that it is alive.
+PROGRAM = """
+import os, signal, time
+signal.signal(signal.SIGTERM, signal.SIG_IGN)
+while True:
+    print([os.getpid(), int(os.environ["ELECTIONLAB_TOKEN"]), time.monotonic()], flush=True)
+    time.sleep(0.05)
+"""
+
+
+def _resolve(host, *arguments, real=socket.getaddrinfo, **options) -> list:
+    """Gives a name such as "m312.servers.test" the addresses of the proxy, in this order."""
+    hosts = [host]
+    if str(host).endswith(".servers.test"):
+        hosts = [f"127.0.1.{member}" for member in host.partition(".")[0][1:]]
+    return [address for each in hosts for address in real(each, *arguments, **options)]
 
 
 class Service:
@@ -47,16 +69,17 @@ class Service:
         if number is not None:
             self.record("done", number=number, call=do, error=error)
 
-    def open(self, client: str, bug: str | None, data_key: str, **arguments: object) -> None:
+    def open(
+        self, client: str, bug: str | None, data_key: str, style: str, **arguments: object
+    ) -> None:
         if bug:
             importlib.import_module("bench.servers.client_faults.planted").BUGS[bug].plant()
         module, name = client.split(":")
         self.name, self.data_key, self.leadership = arguments["name"], data_key, None
         self.closing = threading.Event()
-        self.election = getattr(importlib.import_module(module), name)(
-            on_stopped_leading=lambda ended: self.record("called_back", token=ended.token),
-            **arguments,
-        )
+        self.election = getattr(importlib.import_module(module), name)(**arguments)
+        self.style, self.arguments = style, arguments
+        self.command: subprocess.Popen | None = None
 
     def connect(self) -> None:
         self.election.connect()
@@ -64,29 +87,113 @@ class Service:
     def campaign(self, timeout_s: float | None = None, again: bool = False) -> None:
         while not self.closing.is_set():
             self.record("campaign")
-            with contextlib.ExitStack() as stack:
-                try:
-                    self.leadership = stack.enter_context(self.election.lead(timeout_s))
-                except Exception as error:
-                    self.record("withdrew")
-                    # It was told to resign, but had just lost and was waiting again.
-                    if type(error).__name__ != "NotLeaderError":
-                        raise
+            try:
+                if self.style == "command":
+                    self._run_command()
+                elif self.style == "asyncio":
+                    asyncio.run(self._lead_until_cancelled(timeout_s))
                 else:
-                    self._lead(self.leadership)
+                    with (
+                        self.election.lead(timeout_s) as leadership,
+                        self._term(leadership) as leads,
+                    ):
+                        if self.style == "fork":
+                            self._fork()
+                        while leads():
+                            leadership.lost.wait(0.1)
+            except Exception as error:
+                self.record("withdrew")
+                # It was told to resign, but had just lost and was waiting again.
+                if type(error).__name__ != "NotLeaderError":
+                    raise
             if not again:
                 return
 
-    def _lead(self, leadership) -> None:
-        # The clock is read first. So however late this thread runs, the client still claimed to
-        # lead at the time `believed_s`.
-        believed_s, now_s = None, time.monotonic()
-        self.record("elected", t=now_s, token=leadership.token, stale=leadership.lost.is_set())
-        while not leadership.lost.is_set():
-            believed_s = now_s
-            leadership.lost.wait(0.1)
+    @contextlib.contextmanager
+    def _term(self, leadership):
+        """Records the start and the end of the work. Yields a function that asks if it leads."""
+        self.leadership, token, believed = leadership, leadership.token, [None]
+
+        def leads() -> bool:
+            # The clock is read first. So however late this thread runs, the client still claimed
+            # to lead at that time.
             now_s = time.monotonic()
-        self.record("lost", token=leadership.token, believed_s=believed_s, why=leadership.reason)
+            if leadership.lost.is_set():
+                return False
+            believed[0] = now_s
+            return True
+
+        self.record("elected", t=time.monotonic(), token=token, stale=not leads())
+        try:
+            yield leads
+        finally:
+            self.record("lost", token=token, believed_s=believed[0], why=leadership.reason)
+
+    async def _lead_until_cancelled(self, timeout_s: float | None) -> None:
+        async with self.election.lead(timeout_s) as leadership:
+            with self._term(leadership) as leads:
+                while True:
+                    await asyncio.sleep(0.1)
+                    leads()
+
+    def _fork(self) -> None:
+        """Forks a child, which must not lead, and whose `close` must leave its parent alone."""
+        if (pid := os.fork()) == 0:
+            code = 2
+            try:
+                leads = not self.leadership.lost.is_set()
+                self.election.close()
+                code = int(leads)
+            finally:
+                os._exit(code)
+        assert os.waitpid(pid, 0)[1] == 0, "a forked child led or failed"
+
+    def _run_command(self) -> None:
+        """Runs the client's command once. The term lasts for as long as its program lives."""
+        given, system = (
+            self.arguments,
+            type(self.election).__name__.removesuffix("Election").lower(),
+        )
+        argv = [sys.executable, __file__, f"--{system}={','.join(given['endpoints'])}"]
+        argv += [
+            f"--{k.replace('_', '-')}={given[k]}" for k in ("name", "user", "ca_file") if k in given
+        ]
+        argv += [f"--ttl={given['ttl_s']}", given["path"], "--", sys.executable, "-ISc", PROGRAM]
+        env = {**os.environ, "ELECTIONLAB_PASSWORD": given.get("password", "")}
+        with subprocess.Popen(argv, 0, stdout=subprocess.PIPE, env=env) as self.command:
+            if self.closing.is_set():
+                self._stop("close")
+            output = self.command.stdout
+            if line := output.readline():
+                pid, token, alive_s = json.loads(line)
+                self.record("elected", t=alive_s, token=token, stale=False)
+                while select.select([output], [], [], 0.05)[0] or os.path.exists(f"/proc/{pid}"):
+                    if select.select([output], [], [], 0)[0]:
+                        if not (line := output.readline()):
+                            break
+                        alive_s = json.loads(line)[2]
+                self.record("lost", token=token, believed_s=alive_s, why="ended", runs_on=True)
+            else:
+                self.record("withdrew")
+        # It has lost, found no server, or got our signal.
+        assert self.command.returncode in (124, 125, 129, -1), self.command.returncode
+
+    def _stop(self, method: str) -> None:
+        """Calls `resign` or `close` in the way of this contender's style."""
+        if self.style == "command":
+            if command := self.command:
+                command.send_signal(signal.SIGHUP)
+        elif self.style == "signals":
+            self.in_handler = getattr(self.election, method), (handled := threading.Event())
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+            handled.wait()
+        else:
+            getattr(self.election, method)()
+
+    def on_signal(self, number: int, frame: object) -> None:
+        method, handled = self.in_handler
+        method()
+        handled.set()
 
     def put(self) -> None:
         """Writes with the latest leadership, even if that has ended and this copy waits again."""
@@ -109,14 +216,18 @@ class Service:
 
     def resign(self) -> None:
         self.record("resign")
-        self.election.resign()
+        self._stop("resign")
 
     def close(self) -> None:
         self.closing.set()
         self.record("close")
-        self.election.close()
+        self._stop("close")
+        if self.command:
+            self.command.wait()
+        if self.style in ("command", "signals"):
+            self.election.close()  # a handler does not wait for the end
         closed_s = time.monotonic()
-        for _ in range(100):  # a callback's thread may still be on its way out
+        for _ in range(100):  # a thread may still be on its way out
             threads = [t.name for t in threading.enumerate() if t.name != "service"]
             if not threads:
                 break
@@ -140,6 +251,8 @@ def main(address: str) -> None:
     with socket.socket(socket.AF_UNIX) as link:
         link.connect(address)
         service = Service(link)
+        signal.signal(signal.SIGUSR1, service.on_signal)
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
         logging.basicConfig(handlers=[_Log(service)])
         logging.getLogger("electionlab.client").setLevel(logging.INFO)
         threading.excepthook = lambda died: service.record(
@@ -153,4 +266,7 @@ def main(address: str) -> None:
 
 
 if __name__ == "__main__":
+    socket.getaddrinfo = _resolve
+    if sys.argv[2:]:
+        runpy.run_module("electionlab.client", run_name="__main__")
     main(sys.argv[1])

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import json
 import os
 import random
 import signal
+import ssl
+import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -27,6 +30,8 @@ T = TypeVar("T")
 SYSTEMS = {"etcd": servers.Etcd, "zookeeper": servers.ZooKeeper}
 #: The usual TTL, which is long enough for a loaded machine.
 TTL_S = 4
+#: The ways in which a contender uses the client; see contender.py.
+STYLES = ("plain", "fork", "asyncio", "signals", "command")
 _STALL_S = 0.05
 
 
@@ -84,6 +89,23 @@ class Run:
             if (now := time.monotonic()) > due + _STALL_S:
                 self.events.append({"t": due, "kind": "stall", "until": now})
                 self.stalled_s += now - due
+
+    @functools.cached_property
+    def tls(self) -> tuple[str, ssl.SSLContext]:
+        """The file of the proxies' certificate, and their context."""
+        file, key = (
+            str(self.servers.processes.folder / name) for name in ("proxy.pem", "proxy.key")
+        )
+        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=x"
+        names = "-addext", "subjectAltName=DNS:*.servers.test"
+        subprocess.run(
+            [*command.split(), *names, "-out", file, "-keyout", key],
+            check=True,
+            capture_output=True,
+        )
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(file, key)
+        return file, context
 
     def clock_s(self) -> float:
         """A clock that stands still during stalls, like that of the judge's deadlines."""
@@ -172,7 +194,7 @@ class Contender:
         self.proxy = Proxy(trial.run.system, self._record_grant)
         # It looks like a contender's key. No rival writes to it, so that nothing but the guard can
         # make a late write fail.
-        self.data_key = f"{trial.path}/{name[0] * 32}"
+        self.data_key = f"{trial.data_path}/{name[0] * 32}"
         self.token: int | None = None
         self.gone = self.killed = False
         self.pending: dict[int, asyncio.Future] = {}
@@ -227,6 +249,8 @@ class Trial:
         bug: A name from planted.py, to plant in all contenders.
         writes: Whether leaders and former leaders keep trying guarded writes.
         rounds: How often a scenario injects its fault, if it can repeat it.
+        styles: The `STYLES` from which contenders draw. If there are any, half of the contenders
+            also use TLS and one name for all servers.
     """
 
     def __init__(
@@ -238,10 +262,11 @@ class Trial:
         bug: str | None = None,
         writes: bool = True,
         rounds: int = 1,
+        styles: tuple[str, ...] = (),
     ) -> None:
         self.run, self.path, self.ttl_s, self.bug, self.writes = run, path, ttl_s, bug, writes
         self.client = client or run.servers.client
-        self.rounds = rounds
+        self.rounds, self.styles, self.data_path = rounds, styles, f"/data{path}"
         self.number = len(run.trials)
         self.random = random.Random(f"{run.seed} {self.number}")
         self.contenders: list[Contender] = []
@@ -268,18 +293,26 @@ class Trial:
         process = await self.run.process()
         contender = Contender(self, f"{chr(97 + len(self.contenders))}{self.number}", process)
         self.contenders.append(contender)
-        await contender.proxy.listen(self.run.servers.endpoints)
+        style = self.random.choice(self.styles or ["plain"])
+        ca_file, tls = self.run.tls if self.styles and self.random.random() < 0.5 else (None, None)
+        self.record("joined", who=contender.name, style=style, tls=bool(tls))
+        await contender.proxy.listen(self.run.servers.endpoints, tls)
         endpoints = (contender.proxy if proxied else self.run.servers).endpoints
+        if tls:
+            order = "".join(self.random.sample("123", 3))
+            endpoints = [f"m{order}.servers.test:{contender.proxy.port}"]
         await contender.call(
             "open",
             client=self.client,
             bug=self.bug,
+            style=style,
             data_key=contender.data_key,
             endpoints=self.random.sample(endpoints, len(endpoints)),
             path=self.path,
             name=contender.name,
             ttl_s=self.ttl_s,
             **(servers.LOGIN if self.run.login else {}),
+            **({"ca_file": ca_file} if tls else {}),
         )
         if writes and self.writes:
             contender.start("keep_writing")

@@ -9,7 +9,8 @@ and from the harness:
 - ``fault``: lasts ``until``. It hit ``who``, or the servers if that is None; those count as hit
   until a majority works again. Its ``effect`` is "pause", "kill", "network", "servers", or
   "removal" of the key with ``token`` by an outsider. It is ``total`` if no request gets through,
-  and has a ``delay_s`` if each message takes that much longer.
+  and has a ``delay_s`` if each message takes that much longer. With the effect "rival", a
+  contender of another library leads from ``leads_s`` on.
 - ``stall``: the machine did not run the harness ``until`` then. It counts as a pause of everybody.
 
 Safety is checked on the order of events. Deadlines are generous, and pauses do not count.
@@ -70,6 +71,7 @@ def judge(history: list[dict]) -> Verdict:
         case.tokens()
         case.writes()
         case.losses()
+        case.rivals()
         case.vacancies()
         case.leftovers()
     return case.verdict
@@ -148,14 +150,18 @@ class _Case:
             if self.killed(who) < min(gone, self.first("lost", token=token)) or gone == math.inf:
                 continue
             lost = next(iter(self.all("lost", token=token)), {"t": math.inf})
-            knew = min(max(lost["t"], self.first("called_back", token=token)), self.killed(who))
+            knew = min(lost["t"], self.killed(who))
             removed = self.first("fault", token=token)
             late_s = self.running_s(gone, knew, who)
             text = f"{who} was told {late_s:.3f} s after its key {token} was gone"
             if removed > gone:
                 # A successor's election also shows that the key is gone, and may be seen sooner.
                 later = [e["t"] for e in self.all("elected") if e["token"] > token]
-                believed_s = self.running_s(min([gone, *later]), lost.get("believed_s") or 0, who)
+                # A program runs on while the command that has started it is paused.
+                paused = None if lost.get("runs_on") else who
+                believed_s = self.running_s(
+                    min([gone, *later]), lost.get("believed_s") or 0, paused
+                )
                 if believed_s:
                     text = f"{who} still claimed to lead {believed_s:.3f} s after its key was gone"
                 self.check(2, not believed_s and late_s <= AT_ONCE_S, text)
@@ -166,6 +172,17 @@ class _Case:
                 self.margins["notice"].append(min(lost["t"], self.end) - removed)
             else:
                 self.check(2, late_s <= self.ttl_s, text)
+
+    def rivals(self) -> None:
+        """Promise 3: nobody leads beside a rival, or only briefly if the rival does not wait."""
+        for rival in self.all("fault", effect="rival", hit=True):
+            for lost in self.all("lost"):
+                start = max(rival["leads_s"], self.first("elected", token=lost["token"]))
+                both_s = self.running_s(start, min(rival["until"], lost["believed_s"] or 0))
+                limit_s = 0 if rival["takes_turns"] else AT_ONCE_S
+                self.check(
+                    3, both_s <= limit_s, f"{lost['who']} led beside a rival for {both_s:.3f} s"
+                )
 
     def cut_off(self, who: str, start: float, stop: float) -> bool:
         """Whether no request of ``who`` arrived, so that the servers let its key expire."""

@@ -93,7 +93,7 @@ def a_leader_outlasts_its_lease() -> None:
 def a_leader_ignores_that_its_key_is_gone() -> None:
     @around("_update", _election.Leadership)
     def update(update, leadership, end=None, **more):
-        update(leadership, None if end == "deleted" else end, **more)
+        update(leadership, end if leadership._election._closed.is_set() else None, **more)
 
 
 @bug(3, "remove", {"how": "delete", "role": "leader"})
@@ -102,6 +102,11 @@ def a_leader_looks_at_its_key_only_when_it_renews() -> None:
     def refresh(refresh, entry):
         if entry.ahead:
             refresh(entry)
+
+
+@bug(3, "foreign_rival", long_ttl=False, systems=("zookeeper",))
+def a_leader_ignores_a_rival() -> None:
+    _kazoo.ZooKeeperService.rivals = lambda *_: ()
 
 
 @bug(4, "lose_resignation", long_ttl=False)
@@ -132,7 +137,7 @@ def _queue_in_zookeeper(counts: Callable[[str], bool]) -> None:
     @around("queue", _kazoo.ZooKeeperService)
     def queue(queue, service, session, **more):
         [names] = session.call("", lambda zk: [zk.get_children_async(service.path)])
-        others = {f"{service.path}/{n}": Leader(n, 0) for n in names or [] if counts(n)}
+        others = {f"{service.path}/{n}": Leader(n, 1) for n in names or [] if counts(n)}
         own = queue(service, session, **more)
         return {path: other for path, other in others.items() if path not in own} | own
 

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import re
 import socket
+import ssl
 import struct
 import time
 from collections import Counter
@@ -60,7 +61,7 @@ class Etcd:
 
     async def replies(self, reader: asyncio.StreamReader) -> AsyncIterator[Message]:
         while data := await reader.read(1 << 16):
-            granted = self.last == "lease/grant" and re.search(rb'"ID":"(\d+)"', data)
+            granted = self.last == "lease/grant" and re.search(rb'"ID": ?"(\d+)"', data)
             label = WATCH_EVENT if b'"events"' in data else ""
             yield Message(data, label=label, lease=int(granted[1]) if granted else 0)
 
@@ -130,14 +131,16 @@ class Connection:
 
     def reset(self) -> None:
         for end in self.ends:
-            with contextlib.suppress(OSError):
+            # A TLS connection that has ended has no socket any more.
+            with contextlib.suppress(OSError, AttributeError):
                 linger = struct.pack("ii", 1, 0)
                 end.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
-            end.transport.abort()
+            with contextlib.suppress(AttributeError):
+                end.transport.abort()
 
 
 class Proxy:
-    """Listens on one port for each server.
+    """Listens on one address for each server.
 
     Attributes:
         endpoints: What the contender connects to, in the order of the servers.
@@ -162,11 +165,13 @@ class Proxy:
         self.renewed_s: dict[int, float] = {}
         self.heal()
 
-    async def listen(self, servers: list[str]) -> None:
+    async def listen(self, servers: list[str], tls: ssl.SSLContext | None = None) -> None:
+        self.port = 0  # All addresses share a port, so that one name can stand for them.
         for member, server in enumerate(servers, 1):
-            listener = await asyncio.start_server(partial(self._serve, member, server), "127.0.0.1")
-            self._listeners.append(listener)
-            self.endpoints.append(f"127.0.0.1:{listener.sockets[0].getsockname()[1]}")
+            serve, host = partial(self._serve, member, server), f"127.0.1.{member}"
+            self._listeners.append(await asyncio.start_server(serve, host, self.port, ssl=tls))
+            self.port = self._listeners[0].sockets[0].getsockname()[1]
+            self.endpoints.append(f"{host}:{self.port}")
 
     async def close(self) -> None:
         for listener in self._listeners:

@@ -25,7 +25,7 @@ from functools import partial
 from pathlib import Path
 
 from bench.servers.client_faults import scenarios
-from bench.servers.client_faults.harness import SYSTEMS, TTL_S, Run, Trial
+from bench.servers.client_faults.harness import STYLES, SYSTEMS, TTL_S, Run, Trial
 from bench.servers.client_faults.judge import AT_ONCE_S, LONG_TTL_S, PROMISES, Verdict, judge
 from bench.servers.client_faults.planted import BUGS
 from bench.servers.client_faults.proxy import WATCH_EVENT
@@ -51,6 +51,7 @@ class Report:
 
     server: str = ""
     injected: Counter[str] = field(default_factory=Counter)
+    styles: Counter[str] = field(default_factory=Counter)
     verdicts: dict[str, Verdict] = field(default_factory=lambda: defaultdict(Verdict))
     total: Verdict = field(default_factory=Verdict)
     lost: dict[tuple[str, int], set[tuple[bool, str]]] = field(default_factory=dict)
@@ -81,7 +82,7 @@ async def play_all(run: Run, jobs: Iterable[Job], lanes: int, rounds: int = 1) -
     async def lane(path: str) -> None:
         for scenario, ttl_s in queue:
             for _ in range(3):
-                trial = await run.play(scenario, path, ttl_s, rounds=rounds)
+                trial = await run.play(scenario, path, ttl_s, rounds=rounds, styles=STYLES)
                 if not trial.gave_up and (hits(trial.events) or not hasattr(scenario, "func")):
                     break
 
@@ -157,7 +158,7 @@ async def long(run: Run, faults: int, lanes: int) -> list[tuple[str, int]]:
     strikes = [_stop_all_servers(ttls, how) for ttls in (0.5, 3) for how in ("pause", "crash")] * 2
     strikes += (
         [_ISOLATE_SERVER] * 5
-        + [_CRASH_SERVER] * 3
+        + [_CRASH_SERVER, scenarios.freeze_leader] * 3
         + [_stop_all_servers(30, h) for h in ("crash", "pause", "crash")]
     )
 
@@ -171,7 +172,7 @@ async def long(run: Run, faults: int, lanes: int) -> list[tuple[str, int]]:
 
     async def hit_servers() -> None:
         for strike in strikes:
-            await scenarios.hit_servers(run, paths(4), strike)
+            await scenarios.hit_servers(run, paths(4), strike, styles=STYLES)
 
     # The systems take turns at the part that needs the processor.
     parts = [hit_servers, lambda: play_all(run, jobs(), lanes, rounds=5)]
@@ -219,6 +220,9 @@ def _add_trial(report: Report, trial: Trial) -> None:
     report.verdicts[during[-1]["name"] if during else "none"].add(verdict)
     report.total.add(verdict)
     report.trials += 1
+    for event in trial.events:
+        if event["kind"] == "joined":
+            report.styles.update({event["style"]: 1, "with TLS and a name": int(event["tls"])})
 
 
 def _margin_cell(verdict: Verdict, margin: str, worst: Callable) -> str:
@@ -244,6 +248,8 @@ def markdown(report: Report) -> str:
         "",
         f"- Elections: {report.trials:,}. Cases checked for the promises 1 to 5: "
         + "; ".join(f"{total.checked[promise]:,}" for promise in PROMISES),
+        "- Contenders: "
+        + "; ".join(f"{n:,} {style}" for style, n in sorted(report.styles.items())),
         f"- Handover after a clean exit (s): {_margin_cell(total, 'handover', max)}, in "
         f"{len(total.margins['handover']):,} cases",
         f"- Requests in a life cycle: {dict(Counter(label for label, _ in report.lost))}",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import signal
+import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
@@ -12,6 +13,7 @@ from functools import partial
 from bench.servers.client_faults.harness import TTL_S, Contender, GaveUpError, Run, Trial
 from bench.servers.client_faults.judge import LONG_TTL_S
 from bench.servers.client_faults.proxy import Trap
+from bench.servers.client_faults.servers import LOGIN
 
 #: The scenarios that hit the servers need three of them.
 MEMBERS = (1, 2, 3)
@@ -86,11 +88,13 @@ async def no_fault(trial: Trial) -> None:
 
 
 async def neighbours(trial: Trial) -> None:
-    """Lone contenders lead, beside older elections with longer names and beside their own data."""
+    """Lone contenders lead, beside older elections with longer names and data below their path."""
 
     async def inside(other: Trial, suffixes: list[str]) -> None:
-        await queue_up(other, 1)
+        other.data_path = trial.path if suffixes else other.data_path
+        [neighbour] = await queue_up(other, 1)
         if suffixes:
+            await neighbour.call("put")
             path = trial.path + suffixes[0]
             await trial.run.play(partial(inside, suffixes=suffixes[1:]), path, trial.ttl_s)
             return
@@ -109,6 +113,7 @@ async def neighbours(trial: Trial) -> None:
 
 async def life_cycle(trial: Trial, trap: Trap | None = None) -> None:
     """Takes the trial's first contender through all that a client does, beside a rival."""
+    trial.styles = tuple(s for s in trial.styles if s not in ("command", "signals"))  # must wait
     subject, rival = await trial.join(writes=False), await trial.join(writes=False)
     subject.proxy.trap = trap
 
@@ -213,7 +218,7 @@ async def compact(trial: Trial, how: str) -> None:
 
 async def late_write(trial: Trial) -> None:
     """Holds a guarded write until another leads. Only the servers can refuse it then."""
-    trial.writes = False
+    trial.writes, trial.styles = False, tuple(s for s in trial.styles if s != "command")
     async for leader, *waiters in rounds(trial):
         await leader.call("put")
         key = trial.run.servers.on_the_wire(leader.data_key)
@@ -233,6 +238,52 @@ async def late_write(trial: Trial) -> None:
             await trial.until(lambda c=leader: c.key, "the writer waits again")
             trap.release.set()
             fault["hit"] = await trial.until(trap.answered.is_set, "the servers answer")
+
+
+_KAZOO_RIVAL = """
+import sys, kazoo.client
+hosts, login, path = sys.argv[1:]
+client = kazoo.client.KazooClient(hosts, auth_data=[("digest", login)])
+client.start()
+client.Election(path).run(lambda: (print(flush=True), sys.stdin.read()))
+client.stop()
+"""
+
+
+async def foreign_rival(trial: Trial) -> None:
+    """Lets `etcdctl elect` or kazoo's `Election` lead for a second."""
+    trial.path = f"/rival{trial.number}"  # etcdctl would wait for the elections below its path
+    hosts, login = ",".join(trial.run.servers.endpoints), "{user}:{password}".format(**LOGIN)
+    argv = [sys.executable, "-c", _KAZOO_RIVAL, hosts, login, trial.path]
+    if takes_turns := trial.run.system == "etcd":
+        argv = ["etcdctl", f"--endpoints={hosts}", f"--user={login}", "elect", trial.path, "rival"]
+    async for leader, *_ in rounds(trial):
+        pipe = asyncio.subprocess.PIPE
+        rival = await asyncio.create_subprocess_exec(*argv, stdin=pipe, stdout=pipe)
+        try:
+            with trial.fault(
+                "a rival of another make", leader, "rival", takes_turns=takes_turns
+            ) as fault:
+                fault |= {"who": None, "hit": False}
+                elected = asyncio.ensure_future(rival.stdout.readline())
+                for _ in range(60):
+                    if (await asyncio.wait([elected], timeout=0.5))[0]:
+                        break
+                    for contender in trial.contenders:
+                        if takes_turns and contender.token:
+                            contender.start("resign")
+                if not (elected.done() and elected.result()):
+                    raise GaveUpError("the rival never led")
+                fault |= {"hit": True, "leads_s": time.monotonic()}
+                await asyncio.sleep(1)
+                await trial.until(
+                    lambda: not any(c.token for c in trial.contenders), "all give way"
+                )
+        finally:
+            if takes_turns and rival.returncode is None:
+                rival.terminate()
+            rival.stdin.close()
+            await rival.wait()
 
 
 # --- One contender --------------------------------------------------------------------------------
@@ -282,6 +333,7 @@ LOCAL = [
         for role in ("leader", "waiter")
     ),
     (late_write, LONG_TTL_S),
+    (foreign_rival, TTL_S),
     (no_fault, LONG_TTL_S),
     (neighbours, LONG_TTL_S),
     *((partial(compact, how=how), TTL_S) for how in ("hold", "reset")),
@@ -335,6 +387,17 @@ async def lose_one(run: Run, member: int, fault: dict, how: str) -> None:
         await asyncio.to_thread(run.servers.restart, member)
     else:
         await asyncio.to_thread(run.servers.heal)
+
+
+async def freeze_leader(run: Run, _member: int, fault: dict) -> None:
+    """Freezes the servers' own leader for 3 TTLs. When it thaws, all its leases look expired."""
+    fault["name"] = "freeze the servers' leader"
+    member = (await asyncio.to_thread(run.servers.wait_leader)).node
+    await asyncio.to_thread(run.servers.pause, member)
+    fault["until"] = await _wait_for_majority(run, [each for each in MEMBERS if each != member], 2)
+    await asyncio.sleep(3 * SHORT_TTL_S)
+    await asyncio.to_thread(run.servers.resume, member)
+    await asyncio.sleep(SHORT_TTL_S)
 
 
 async def hit_servers(

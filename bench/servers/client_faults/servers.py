@@ -106,7 +106,7 @@ class Etcd(EtcdCluster, Record):
             link.request("POST", f"/v3/{method}", json.dumps(body), headers)
             with link.getresponse() as response:
                 for reply in map(json.loads, response):
-                    if "error" in reply or reply.get("result", {}).get("canceled"):
+                    if reply.keys() & {"error", "code"} or reply.get("result", {}).get("canceled"):
                         if "auth" in str(reply) or "permission" in str(reply):
                             self._tokens.pop(member, None)
                         raise ConnectionError(reply)
