@@ -10,17 +10,19 @@ import functools
 import json
 import math
 import random
+import sys
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 from scipy import stats
 
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
 import electionlab as el
+from bench.servers.calibration.failover import LOOPBACK
 from electionlab.plot import style
 from electionlab.plot.layout import fit
 from electionlab.sweeps.estimates import Estimate, estimate
-from electionlab.sweeps.failover import LOOPBACK
 from electionlab.tools.advise.costs import HOURS_PER_MONTH
 from electionlab.tools.advise.systems import SYSTEMS
 

@@ -16,8 +16,8 @@ import numpy as np
 sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
 
 import electionlab as el
+from bench.servers.calibration.failover import LOOPBACK
 from bench.servers.hashicorp import HashicorpCluster
-from electionlab.sweeps.failover import LOOPBACK
 from electionlab.tools.advise.conditions import Conditions, Stalls, Time, place_members
 from electionlab.tools.advise.costs import HOURS_PER_MONTH, Costs
 from electionlab.tools.advise.systems import SYSTEMS

@@ -23,12 +23,12 @@ from scipy import stats
 sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
 
 import electionlab as el
+from bench.servers.calibration.failover import LOOPBACK
 from bench.servers.etcd import EtcdCluster
 from bench.servers.harness import etcd_client
 from bench.servers.harness.processes import ServerError
 from electionlab.client import ElectionError
 from electionlab.client._gateway import encode
-from electionlab.sweeps.failover import LOOPBACK
 
 MEASURED = Path(__file__).parent / "data/load/etcd.json"
 WRITE_MS = 50

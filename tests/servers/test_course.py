@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.tools.test_raft import course, course_probe
+from electionlab.tools.test_raft import course, course_probe, shrinking
 from electionlab.tools.test_raft.judge import Judge
-from electionlab.tools.test_raft.process import Process, ProgramError
+from electionlab.tools.test_raft.process import LimitError, Limits, Process, ProgramError
 from electionlab.tools.test_raft.program import Program
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
@@ -102,6 +102,29 @@ def test_indexes_that_skip_no_ops_become_places_in_the_log(tmp_path: Path) -> No
     history, _ = play(built)
     assert Judge(3).read(history.steps()).gaps == {}
     assert applied(history) == {(2, 11), (4, 12)}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "rule"),
+    [
+        ("", "", None),
+        ("countsNoOps = true", "countsNoOps = false", None),
+        ("Snapshot: args.Data", "Snapshot: nil", "no_crash"),
+    ],
+)
+def test_snapshots_are_taken_and_judged(
+    tmp_path: Path, old: str, new: str, rule: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(shrinking, "WORK", 0)
+    result = el.test_raft(variant(LAYOUT, tmp_path, (old, new)), schedule="late-snapshot", runs=1)
+    assert (result.rule, result.complete) == (rule, True), str(result)
+    assert result.totals["snapshots"] > 0
+
+
+def test_the_limits_hold_in_the_first_run(tmp_path: Path) -> None:
+    package = variant(LAYOUT, tmp_path, ("package raft\n", "package raft // not in the cache\n"))
+    with pytest.raises(LimitError):
+        course.build(package, Limits(time_limit_s=0))
 
 
 def test_a_solution_that_only_elects_and_does_not_persist(tmp_path: Path) -> None:

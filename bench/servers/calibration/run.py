@@ -16,6 +16,7 @@ from typing import Any
 
 import numpy as np
 
+from bench.servers.calibration.failover import simulate_failovers
 from bench.servers.calibration.result import Calibration, Formula, Measured
 from bench.servers.client_faults import scenarios, servers
 from bench.servers.client_faults.harness import GaveUpError, Run, Trial
@@ -28,7 +29,6 @@ from electionlab._util.progress import count_progress
 from electionlab._util.validation import no_such, whole_number
 from electionlab.protocols import catalog
 from electionlab.protocols.presets import presets
-from electionlab.sweeps.failover import simulate_failovers
 
 #: The default number of simulated failovers in a calibration. It is far above the number of real
 #: failovers, so the simulation adds almost no sampling error.

@@ -8,8 +8,6 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab.tools.audit.settings import Settings, expected_failover
-from electionlab.tools.logs.formats import HASHICORP
 
 PRESET = el.presets["hashicorp_raft"]
 LOOPBACK = el.Network(one_way_delay_ms=0.2)
@@ -51,10 +49,8 @@ def test_a_leader_is_elected_when_a_majority_has_noticed(nodes: int, warm_up_ms:
 
 
 @pytest.mark.slow
-def test_audit_and_advise_agree_with_the_preset() -> None:
-    low, median, high = np.percentile(failovers().column("elected_ms"), (1, 50, 99))
-    audited = expected_failover(HASHICORP, Settings(1.0, 0.1, "given", pre_vote=True), 3)
-    assert audited == pytest.approx((low / 1000, high / 1000), rel=0.1)
+def test_advise_agrees_with_the_preset() -> None:
+    median = np.median(failovers().column("elected_ms"))
     advised = el.advise("nomad", members=3, settings=[{}]).rows[0].failover_median_ms.value
     assert advised == pytest.approx(median, rel=0.04)
     assert advised == pytest.approx(REAL_MEDIAN_MS, rel=0.1)

@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 import electionlab as el
+from bench.servers.calibration.failover import simulate_failovers
 from electionlab import experiments
-from electionlab.sweeps.failover import simulate_failovers
 from electionlab.sweeps.plot_text import legend
 
 pytestmark = pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7, 3]], ids=str)

@@ -30,6 +30,11 @@ class Observed:
         """The changes in 30 days, or None if the time is unknown."""
         return self.changes * HOURS_PER_MONTH / self.hours if self.hours else None
 
+    def exceeds(self, per_month: float) -> bool:
+        """Whether the count is too high to be chance at this rate, by two standard deviations."""
+        expected = per_month * (self.hours or math.inf) / HOURS_PER_MONTH
+        return self.changes > expected + 2 * math.sqrt(expected) + 0.5 and self.changes > 1
+
     def compare(self, predicted: Estimate) -> str:
         """Returns "more", "fewer" or "agrees", or "unknown" if the count says too little."""
         if not self.hours:

@@ -43,7 +43,7 @@ class _Page:
             text = read_text(given, MAX_BYTES).decode(errors="replace")
         else:
             raise ValueError(f"{given!r} must be a path or the text of a /metrics page")
-        matches = (_SAMPLE.match(line) for line in text.split("\n"))
+        matches = (_SAMPLE.match(line.strip()) for line in text.split("\n"))
         self._samples = [m.groups("") for m in matches if m and 0 <= _parse_number(m[3]) < 1e13]
         if not self._samples:
             raise ValueError(f"{self.name} has no samples in Prometheus' text format")
@@ -150,7 +150,9 @@ def _read_etcd(pages: list[_Page], found: dict[str, Any], members: int | None) -
         notes.append(f"The metrics hold {buckets[math.inf]:,.0f} fsyncs, pooled over all pages.")
     if found["writes_per_second"] is None:
         found["writes_per_second"] = max(map(_fsyncs_per_second, pages)) or None
-    if found["round_trip_ms"] is None:
+    if found["round_trip_ms"] is None and any(
+        page.means(_ROUND_TRIP_METRIC, "To") for page in pages
+    ):
         ids, known = _round_trips(pages)
         if members not in (None, len(ids)):
             raise ValueError(

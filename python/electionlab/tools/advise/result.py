@@ -177,9 +177,20 @@ class Advice:
         """The setting with the fastest failover among those that are stable enough, or None.
 
         A setting is stable enough if the upper estimate of its needless leader changes is at most
-        `tolerated_per_month`.
+        `tolerated_per_month`. There is none if the observed changes refute the table.
         """
-        return _fastest_row(self._stable_rows)
+        return None if self._is_refuted else _fastest_row(self._stable_rows)
+
+    @property
+    def _is_refuted(self) -> bool:
+        """Whether a cause is missing from the table, or its best setting has failed in practice."""
+        if not (self.observed and self.observed.exceeds(self.tolerated_per_month)):
+            return False
+        # Without the row of the running setting, nothing shows that the table explains the count.
+        row = self.running
+        return (
+            not row or self.unexplained or row.needless_per_month.high <= self.tolerated_per_month
+        )
 
     def _main_cause(self, row: Row) -> str:
         return _CAUSES[row.main_cause].format(service=SYSTEMS[self.system].service)
@@ -193,6 +204,19 @@ class Advice:
         """A text that explains why the recommended setting was chosen, or why there is none."""
         best, limit = self.recommended, self.tolerated_per_month
         goal = f"within {counted(limit, 'needless leader change')} a month"
+        if self._is_refuted:
+            steps = "the round trips (--round-trip) and the packet loss (--loss)"
+            if service := SYSTEMS[self.system].service:
+                steps = f"how long and how often {service} does not answer (--api-outage)"
+            elif SYSTEMS[self.system].family == "etcd":
+                steps = (
+                    "fsyncs and round trips (curl MEMBER:2379/metrics | electionlab advise etcd -)"
+                )
+            return (
+                "No setting is recommended, because the table does not explain the changes that "
+                f"you observe. Measure {steps}, and the pauses of the processes (--pause). If "
+                "restarts caused some changes, count only the others in --observed."
+            )
         if best is None:
             working = [row for row in self.rows if math.isfinite(row.failover_p99_ms.value)]
             if not working:

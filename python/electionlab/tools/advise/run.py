@@ -321,7 +321,7 @@ def _describe_guesses(
 
 def _add_objections(advice: Advice, conditions: Conditions, measured: Collection[str]) -> Advice:
     """Rules out the timeouts that look stable only because the simulation lacks some knowledge."""
-    system, running = SYSTEMS[advice.system], advice.running
+    system = SYSTEMS[advice.system]
     default_ms = _timeout_ms(system, advice.members, system.default)
     # Each entry is the shortest timeout that may be recommended, and the reason.
     limits = []
@@ -338,7 +338,7 @@ def _add_objections(advice: Advice, conditions: Conditions, measured: Collection
             "only if your round trips never vary"
         )
         limits.append((round(ETCD_ROUND_TRIPS * conditions.slowest_ms, 2), why))
-    if running and advice.unexplained:
+    if (running := advice.running) and advice.unexplained:
         why = f"is shorter than {advice.label(running)}, which has more changes than predicted"
         limits.append((_timeout_ms(system, advice.members, running.setting), why))
 

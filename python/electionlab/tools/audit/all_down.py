@@ -42,7 +42,7 @@ def with_outage_of_all(case: Incident, verdict: Verdict) -> Verdict:
         text += f". {case.name} {'was told to stop' if cause == 'stopped' else 'went down'} "
         text += f"{seconds(back - ended.at)} before that"
         return Verdict(cause, text, [ended, *starts], ended.at, restarts=starts)
-    text += ". No line says when they went down"
+    text += ". The time at which they went down was not found"
     if alive:
         text += f", but they still ran {seconds(case.elected - alive.at)} before the election"
     began = alive.at if alive else back

@@ -31,10 +31,10 @@ CAUSES = {
     "quorum": "The leader was well, but too many of the others were not.",
     "disrupted": "The leader was well, and a member with a higher term deposed it.",
     "timeout": "Heartbeats arrived, but the timeout is too short for them.",
-    "exited": "The leader's process ended. The logs do not show whether it was killed or stopped.",
-    "unreachable": "The others stopped hearing from the leader. The logs do not show why.",
-    "no_majority": "No majority answered the leader. The logs do not show whose fault that was.",
-    "unknown": "The logs cannot tell.",
+    "exited": "The leader's process ended. It may have been killed or stopped.",
+    "unreachable": "The others stopped hearing from the leader. No reason was found.",
+    "no_majority": "No majority answered the leader. The fault may be at either end.",
+    "unknown": "No cause was found.",
 }
 #: Matches the Java exceptions that mean that a file could not be written.
 _WRITE_FAILED = re.compile(
@@ -143,6 +143,10 @@ def _find_transfer(case: Incident) -> LogEvent | None:
 
 def _leader_handed_over(case: Incident) -> Verdict | None:
     if not (transfer := _find_transfer(case)):
+        done = case.own.last({Kind.DEPOSED}, case.since, case.elected + case.slack)
+        if done and done.peer and not case.won.term:
+            text = f"{case.name} handed over its leadership, on request or in order to stop"
+            return Verdict("transferred", text, [done], timed=False)
         return None
     at = transfer.at
     stop = case.exited({Kind.STOP}) or case.record.unattributed.last(
@@ -454,6 +458,8 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
         case.form is ETCD and not case.knows_timeout()
     ):
         return None
+    if case.form is HASHICORP and case.settings.source == "assumed":
+        return None  # The cluster may have a short timeout, with heartbeats to match.
     record, beat = case.record, case.settings.heartbeat
     for timeout in record.all({Kind.TIMEOUT}, case.left - 2 * case.timeout, case.left + case.slack)[
         ::-1

@@ -43,6 +43,11 @@ class Evidence:
     text: str
     message: str
 
+    def __str__(self) -> str:
+        file = os.path.basename(self.file)
+        who = "" if self.member in file else f"{self.member} "
+        return f"    {iso(self.at)[11:-1]} {who}{file}:{self.line}  {self.message}"
+
 
 @dataclasses.dataclass(frozen=True)
 class Change:
@@ -61,7 +66,6 @@ class Change:
         cause: One of `CAUSES`.
         sentence: The cause in words. For "unknown", it says what would settle the question.
         evidence: The log lines that support the cause.
-        failover_warning: A warning if the change took longer than a simulated failover, or "".
         all_down: Whether all members whose logs were given were down at the same time.
     """
 
@@ -74,7 +78,6 @@ class Change:
     cause: str
     sentence: str
     evidence: tuple[Evidence, ...]
-    failover_warning: str
     all_down: bool = False
 
     @property
@@ -107,16 +110,8 @@ class Change:
         )
 
     def __str__(self) -> str:
-        lines = [
-            f"{iso(self.at)}  {self.cause.upper()}  {self.title}",
-            *paragraph(self.sentence, "  "),
-            *paragraph(self.failover_warning, "  "),
-        ]
-        for line in self.evidence:
-            place = f"{os.path.basename(line.file)}:{line.line}"
-            who = "" if line.member in os.path.basename(line.file) else f"{line.member} "
-            lines.append(f"    {iso(line.at)[11:-1]} {who}{place}  {line.message}")
-        return "\n".join(lines)
+        head = f"{iso(self.at)}  {self.cause.upper()}  {self.title}"
+        return "\n".join([head, *paragraph(self.sentence, "  "), *map(str, self.evidence)])
 
 
 @dataclasses.dataclass(frozen=True)

@@ -53,7 +53,6 @@ def audit_of_controllers(
         election_timeout_ms=0.0,
         heartbeat_ms=0.0,
         settings_source="none",
-        crash_failover_ms=None,
         notes=tuple(notes),
         files=files,
         leaderless=None,

@@ -71,13 +71,11 @@ class EtcdHistory:
                 low, high = min(periods, key=lambda period: max(period[0] - end, start - period[1]))
                 text += f": the closest runs from {iso(utc(low))} to {iso(utc(high))}"
             return "not_covered", f"{text}. {clocks}", []
-        text = (
-            f"etcd's logs show no slow sync and no lost leader in the {seconds(end - start)} before"
-        )
+        text = f"Found no slow sync and no lost leader of etcd in the {seconds(end - start)} before"
         if (count := len(set().union(*covering))) < self._record.size or not count:
             text += ", but not every member's log is known to cover that time"
         if self._doubt:
-            text += f". They may hide a leader change ({self._doubt})"
+            text += f". Its logs may hide a leader change ({self._doubt})"
         return "nothing", f"{text}. {clocks}", []
 
     def _stalls_between(self, start: float, end: float) -> list[_Trouble]:

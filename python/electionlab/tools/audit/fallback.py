@@ -10,6 +10,7 @@ from __future__ import annotations
 import collections
 import dataclasses
 import itertools
+import math
 import re
 from collections.abc import Set
 
@@ -40,6 +41,13 @@ def best_effort(case: Incident, need: str, doubt: str = "") -> Verdict:
     elif case.unanswered():
         cause = "no_majority"
     text = doubt or _describe_doubt(case, bool(signs))
+    at = case.last_words.at if case.last_words and cause == "unknown" and not doubt else -math.inf
+    for higher in _old_leader_lines(case, {Kind.HIGHER}, at - 0.1, at + 0.1)[:1]:
+        who = case.record.called(higher.peer) if higher.peer else "another member"
+        text = f"{who} deposed {case.name} with a higher term, but it is not known why that rose"
+        if higher.peer not in ("", *case.record.logs):
+            need = f"the log of {who}"
+        evidence.append(higher)
     return with_stall(case, Verdict(cause, f"{text}; {need} would settle it", evidence))
 
 
@@ -47,7 +55,9 @@ def with_stall(case: Incident, verdict: Verdict) -> Verdict:
     """Adds the longest stall that the old leader logged around the loss, as a hint."""
     lost_at = _time_of_loss(case)
     stalls = _old_leader_lines(case, _STALL_NAMES.keys(), lost_at - 10 * case.timeout, lost_at + 60)
-    stalls = [e for e in stalls if e.span and e.at - e.span < lost_at + case.slack]
+    stalls = [
+        e for e in stalls if e.span > case.timeout / 20 and e.at - e.span < lost_at + case.slack
+    ]
     if not (stall := max(stalls, key=lambda e: (e.kind == Kind.FSYNC, e.span), default=None)):
         return verdict
     what = _STALL_NAMES[stall.kind]
@@ -73,12 +83,8 @@ def _describe_doubt(case: Incident, unheard: bool) -> str:
     if case.suspicions and case.old:
         who = case.record.called(*case.suspicions)
         return f"{who} timed out on {case.name}, but it is not known at which end the fault was"
-    if (words := case.last_words) and _old_leader_lines(
-        case, {Kind.HIGHER}, words.at - 0.1, words.at + 0.1
-    ):
-        return f"{case.name} stepped down on seeing a higher term, but it is not known why it rose"
     if not case.old:
-        return "It is not known who led before, or why it stopped"
+        return "Found no line that says which leader was lost, or why"
     return f"It is not known why {case.name} stopped leading"
 
 

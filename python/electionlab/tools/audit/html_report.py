@@ -37,6 +37,7 @@ def report_of(
     signs: Mapping[str, Sequence[str]],
     steps: Sequence[str],
     leases: Sequence[LeaseLoss],
+    last_lines: Sequence[Evidence],
 ) -> str:
     """Returns the HTML of the report. The plot is left out if ``png`` is empty."""
     title, data = escape(headline), base64.b64encode(png).decode()
@@ -53,7 +54,8 @@ def report_of(
             _bullet_list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_IN_SUMMARY]),
             "<p>The other changes follow below.</p>" if len(changes) > _MAX_IN_SUMMARY else "",
             *(f'<p class="note">{escape(note)}</p>' for note in notes),
-            f"<h2>What to do next</h2>\n{_bullet_list(steps)}",
+            _evidence_table(last_lines) if last_lines else "",
+            f"<h2>What to do next</h2>\n{_bullet_list(steps)}" if steps else "",
             "<h2>Lost leases</h2>" if leases else "",
             *map(_lease_section, leases),
             "<h2>Timeline and evidence</h2>" if changes else "",
@@ -76,11 +78,10 @@ def _bullet_list(texts: Iterable[str]) -> str:
 
 
 def _change_section(change: Change) -> str:
-    warning = change.failover_warning and f'<p class="note">{escape(change.failover_warning)}</p>'
     return (
         f'<section><h3>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
         f"{escape(change.title.replace(' -> ', ' → '))}</h3>\n"
-        f"<p>{escape(change.sentence)}</p>{warning}\n{_evidence_table(change.evidence)}</section>"
+        f"<p>{escape(change.sentence)}</p>\n{_evidence_table(change.evidence)}</section>"
     )
 
 

@@ -61,12 +61,12 @@ _CAUSES = {
     ),
     "slow": (
         r"deadline exceeded|Client\.Timeout|[Tt]imeout(?::|\b(?!=))|time allotted|timed out",
-        "the API server did not answer in time",
+        "its requests timed out",
         "check the latency of the API server and etcd, the network, and the controller's CPU limit",
     ),
     "unknown": (
         r"",
-        "no line says why. Another replica may have taken it, or the process was paused or stopped",
+        "no cause was found in the lines before",
         "pass the lines before the loss and the other replicas' logs, if possible with -v=4",
     ),
 }
@@ -276,9 +276,6 @@ def _cause_of_loss(loss: _Loss) -> tuple[str, list[LeaseLine]]:
     if known := [name for name in _CAUSES if shown_by[name] and name not in ("taken", "unknown")]:
         cause = "etcd" if "etcd" in known else max(known, key=lambda name: len(shown_by[name]))
         return cause, shown_by[cause]
-    # Old versions say this if a request was still unanswered at the deadline.
-    if "tryAcquireOrRenew context deadline exceeded" in loss.end.message:
-        return "slow", []
     return "unknown", loss.errors
 
 
@@ -293,14 +290,11 @@ def _explain_loss(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | No
         cause = "taken"
     sentence = f"It could not renew the lease, because {_CAUSES[cause][1]}."
     if cause == "unknown":
-        why = "its errors do not show why" if errors else _CAUSES[cause][1]
-        sentence = f"It stopped leading, and {why}."
+        sentence = f"It stopped leading, and {_CAUSES[cause][1]}."
     if successor:
         gap = successor.at - end.at
         when = f"{seconds(abs(gap))} {'later' if gap > 0 else 'before it gave up'}"
         sentence += f" The lease was next acquired by {_controller_name(successor)}, {when}."
-    else:
-        sentence += " These logs do not show who acquired it next."
     lines = dict.fromkeys(filter(None, [*errors[:1], *errors[-1:], end, loss.exit, successor]))
     evidence = [
         Evidence(
@@ -379,10 +373,10 @@ def _notes_on_leases(lines: list[LeaseLine], lost: int, stops: int) -> Iterator[
     if stops:
         yield f"Orderly shutdowns of a controller are not counted as lost leases ({stops} here)."
     if lost and (undated := [line for line in lines if line.klog and not line.dated]):
-        yield f"The controllers' lines name no year, so {utc(undated[-1].at).year} is assumed."
+        yield f"Found no year for the controllers, so {utc(undated[-1].at).year} is assumed."
     if lost and any(line.zone is None and (line.klog or line.dated) for line in lines):
         yield (
-            "The controllers' lines name no time zone, so their times are taken as UTC. "
+            "Found no time zone for the controllers, so their times are taken as UTC. "
             "`kubectl logs --timestamps` adds the year and the zone."
         )
 
@@ -390,7 +384,7 @@ def _notes_on_leases(lines: list[LeaseLine], lost: int, stops: int) -> Iterator[
 def headline_of(losses: Sequence[LeaseLoss], doubt: str = "") -> str:
     """Summarises the lost leases in one line."""
     if not losses:
-        return f"{CONTROLLERS}: no line says that a lease was lost{doubt and f', but {doubt}'}"
+        return f"{CONTROLLERS}: found no lost lease{doubt and f', but {doubt}'}"
     causes = collections.Counter(loss.cause for loss in losses).most_common()
     count = counted(len(losses), "lease").upper()
     text = f"{CONTROLLERS}: {count} LOST ({', '.join(f'{n} {cause}' for cause, n in causes)})"

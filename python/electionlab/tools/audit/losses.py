@@ -266,11 +266,11 @@ def _is_loss_proven(record: ClusterLog, terms: Sequence[Term], seen: Loss, near:
         if record.form is ETCD and log.last({Kind.HIGHER}, line.at - 0.1, line.at):
             return True
         after = log.first(
-            {Kind.PRE_VOTE, Kind.WON, Kind.FOLLOWER, Kind.FOLLOWS, Kind.START},
+            {Kind.PRE_VOTE, Kind.WON, Kind.LEADER, Kind.FOLLOWER, Kind.FOLLOWS, Kind.START},
             line.at,
             line.at + near,
         )
-        if (after and after.kind in {Kind.PRE_VOTE, Kind.WON}) or _is_leader_replaced(
+        if (after and after.kind in {Kind.PRE_VOTE, Kind.WON, Kind.LEADER}) or _is_leader_replaced(
             record, line, near
         ):
             return True
@@ -375,8 +375,9 @@ def end_of(record: ClusterLog, loss: Loss, limit: float, timeout: float) -> LogE
             )
             return dataclasses.replace(serves or event, kind=Kind.WON, term=event.term)
         # A line that states the term is either a listed election or a follower's return.
-        if event.kind == Kind.FOLLOWS and event.peer not in ("", loss.leader) and not event.term:
-            return event
+        names_leader = event.kind in {Kind.FOLLOWS, Kind.FOLLOWER, Kind.DEPOSED}
+        if names_leader and event.peer not in ("", loss.leader) and not event.term:
+            return dataclasses.replace(event, kind=Kind.FOLLOWS)
         if event.kind in {Kind.TIMEOUT, Kind.RETRY, Kind.CANDIDATE}:
             last = event.at
             running.add(event.member)

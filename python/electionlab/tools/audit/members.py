@@ -135,7 +135,7 @@ def _drop_second_names(record: ClusterLog, events: Sequence[LogEvent]) -> None:
     if addresses and len(addresses) <= len(unsure - addresses):
         record.members = [member for member in record.members if member not in addresses]
         record.notes.append(
-            f"The logs do not link {record.called(*addresses)} to a server id, so one member may "
+            f"Could not link {record.called(*addresses)} to a server id, so one member may "
             "appear under two names."
         )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterable, Iterator, Sequence
 
-from electionlab.tools.audit.changes import Change, Leaderless, Member
+from electionlab.tools.audit.changes import Change, Leaderless
 from electionlab.tools.audit.timeline import name_members
 from electionlab.tools.audit.warning_signs import WarningSign
 
@@ -24,20 +24,15 @@ WHERE_TO_LOOK = {
     "quorum": "the members that the entry names",
     "disrupted": "the link of the member that deposed the leader, and whether PreVote is on",
     "timeout": "round trips, and the timeout that `electionlab advise` recommends for them",
-    "unknown": "the logs or metrics that the entry asks for",
 }
 #: The causes whose fault does not lie with the old leader.
-_CAUSES_OUTSIDE_LEADER = ("no_majority", "quorum", "disrupted", "timeout", "unknown")
+_CAUSES_OUTSIDE_LEADER = ("no_majority", "quorum", "disrupted", "timeout")
 
 
 def next_steps(
-    changes: Sequence[Change],
-    signs: Sequence[WarningSign],
-    members: Sequence[Member],
-    guess: bool,
-    search: Leaderless | None,
+    changes: Sequence[Change], signs: Sequence[WarningSign], search: Leaderless | None
 ) -> Iterator[str]:
-    """Yields one sentence per thing to do. ``guess`` says that the timeout was only assumed."""
+    """Yields one sentence per thing to do."""
     if search and search.certain:
         yield (
             "Check now whether the cluster has a leader. It can elect one only when a majority of "
@@ -50,26 +45,12 @@ def next_steps(
             "The members were down together, so check what they share: power, hosts, storage, or "
             "a deployment that restarts them all at once."
         )
-    for cause in dict.fromkeys(change.cause for change in changes):
+    for cause in dict.fromkeys(change.cause for change in changes if change.cause != "unknown"):
         who = _name_known_members(
             c.from_ for c in changes if c.cause == cause and cause not in _CAUSES_OUTSIDE_LEADER
         )
         yield f"For the cause {cause}{who and f' ({who})'}, check {WHERE_TO_LOOK[cause]}."
     yield from _steps_for_signs(changes, signs)
-    if changes and (
-        missing := _name_known_members(member.name for member in members if not member.files)
-    ):
-        yield f"Run the audit again with the logs of all members. It has none from {missing}."
-    if guess and changes:
-        yield (
-            "Pass --election-timeout, or add the log of a server's last start, so that the audit "
-            "need not guess the timeout."
-        )
-    if not (changes or signs or search):
-        yield (
-            "If you expected an incident, check that the logs cover its time, come from all "
-            "members, and include the level INFO."
-        )
 
 
 def _steps_for_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Iterator[str]:
@@ -103,8 +84,6 @@ def _steps_for_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) ->
             f"Vote requests from {who} were rejected. A member asks for votes when it misses the "
             "leader's heartbeats, so check the leader's load and the link to it."
         )
-    if signs and not changes and not any(s.longest_ms or s.peers for s in signs):
-        yield "Read the lines that the warning signs point to, and the other members' logs."
 
 
 def _is_explained(sign: WarningSign, changes: Sequence[Change]) -> bool:

@@ -14,7 +14,8 @@ from electionlab.tools.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.tools.logs.lines import utc
 
 #: The doubt if no line at all was understood.
-NOTHING_READ = "no line about a leader or an election could be read"
+NOTHING_READ = "recognised no line about a leader or an election"
+SEVERAL_LEADERS = "the leader changed, but the election was not found"
 _CAMPAIGN_KINDS = {Kind.TIMEOUT, Kind.RETRY, Kind.CANDIDATE, Kind.ASKS, Kind.LEADERLESS}
 #: The kinds of log line that end a member's campaign because it has found a leader.
 _LEADER_FOUND_KINDS = {
@@ -109,11 +110,11 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
         return NOTHING_READ
     watched = [m for m, log in record.logs.items() if log.first(leads)]
     if len({*leaders, *watched}) > 1:
-        return f"{record.called(*leaders, *watched)} led at different times"
+        return SEVERAL_LEADERS
     # Consul and Nomad announce a leader by its name, and without a term.
     announced = {event.peer for event in record.all({Kind.FOLLOWS}) if event.peer}
     if form is HASHICORP and len(announced) > 1:
-        return f"{record.called(*announced)} were each announced as the new leader"
+        return SEVERAL_LEADERS
     unrest = record.all(
         _CAMPAIGN_KINDS
         | {Kind.LOST, Kind.HIGHER, Kind.NO_QUORUM, Kind.RESIGNS, Kind.VOTED, Kind.ASKED}
@@ -144,7 +145,7 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
             if any(end.member in (last.member, "") or not last.member for end in ends):
                 return "the member that wrote a leader's lines was stopped"
             return ""
-        return "no line is from the leader"
+        return "found no line from the leader"
     for end in record.all({Kind.STOP, Kind.DIED, Kind.DISK_ERROR}):
         known = record.all(leads | {Kind.FOLLOWS}, before=end.at)[-1:]
         leader = known and (known[0].peer if known[0].kind == Kind.FOLLOWS else known[0].member)

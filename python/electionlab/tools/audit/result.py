@@ -15,11 +15,19 @@ from electionlab._util.json_data import json_dict
 from electionlab._util.optional import require
 from electionlab._util.text import counted, listed
 from electionlab._util.validation import path_of, whole_number
-from electionlab.tools.audit.changes import NO_DATE, Change, Leaderless, Member, iso, paragraph
+from electionlab.tools.audit.changes import (
+    NO_DATE,
+    Change,
+    Evidence,
+    Leaderless,
+    Member,
+    iso,
+    paragraph,
+)
 from electionlab.tools.audit.files import LogFile, how_much_was_read
 from electionlab.tools.audit.html_report import report_of
 from electionlab.tools.audit.lease_losses import CONTROLLERS, LeaseLoss, headline_of
-from electionlab.tools.audit.outlook import NOTHING_READ
+from electionlab.tools.audit.outlook import NOTHING_READ, SEVERAL_LEADERS
 from electionlab.tools.audit.timeline import name_members, seconds
 from electionlab.tools.audit.to_trace import Views
 from electionlab.tools.audit.warning_signs import WarningSign, by_member
@@ -57,8 +65,6 @@ class Audit:
         election_timeout_ms: The election timeout (ZooKeeper: syncLimit ticks).
         heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime).
         settings_source: Whether the timeout was "given", "logged", "inferred" or "assumed".
-        crash_failover_ms: The 1st and 99th percentile of the simulated failover time after a crash
-            with these settings, or None if they are assumed or cannot be simulated.
         files: How much of each file was read and understood.
         notes: What was missing or odd in the logs.
         leaderless: The members that were looking for a leader when their logs end, or None.
@@ -67,6 +73,7 @@ class Audit:
         warning_signs: The signs of trouble in each member's log, also if the leader stayed.
         next_steps: What to do next, as sentences.
         lease_losses: The leases that Kubernetes controllers lost, oldest first.
+        last_lines: If there is a doubt, the last lines about elections that were understood.
     """
 
     system: str
@@ -75,7 +82,6 @@ class Audit:
     election_timeout_ms: float
     heartbeat_ms: float
     settings_source: str
-    crash_failover_ms: tuple[int, int] | None
     files: tuple[LogFile, ...]
     notes: tuple[str, ...]
     leaderless: Leaderless | None
@@ -84,6 +90,7 @@ class Audit:
     next_steps: tuple[str, ...]
     _views: Views | None = dataclasses.field(compare=False)
     lease_losses: tuple[LeaseLoss, ...] = ()
+    last_lines: tuple[Evidence, ...] = ()
 
     @property
     def headline(self) -> str:
@@ -110,35 +117,34 @@ class Audit:
             totals = listed(counted(n, kind) for n, kind in kinds if n)
             parts.append(f"{totals} ({by_cause})")
             if not self.changes[-1].to and not (search and search.certain):
-                parts.append("the logs end without naming a successor")
+                parts.append("found no successor")
+            elif search and not search.certain:
+                parts.append(f"{search.who} still looked for a leader at the end")
+        elif self.doubt == SEVERAL_LEADERS:
+            parts.append(self.doubt)
         elif self.doubt == NOTHING_READ:
             parts.append(f"NOTHING TO JUDGE: {self.doubt}")
         elif self.doubt and search and not parts:
-            parts.append(f"no leader for {search.who} when the logs end; others may have one")
+            parts.append(f"found no leader for {search.who} at the end; others may have one")
         elif self.doubt and not parts:
             parts.append(f"cannot tell whether the leader changed: {self.doubt}")
-        return f"{self.system}: {'; '.join(parts) or 'no leader changes in these logs'}"
+        return f"{self.system}: {'; '.join(parts) or 'found no leader changes'}"
 
     @property
     def remarks(self) -> list[str]:
-        """The report's sentences about the input, the timeout, the failover time and the clocks."""
+        """The report's sentences about the input, the timeout and the clocks."""
         if self.system == CONTROLLERS:
             return [how_much_was_read(self.files)]
         timeout = seconds(self.election_timeout_ms / 1e3)
-        found = [
-            how_much_was_read(self.files),
-            "Election timeout: not in these logs, so durations that depend on it are left out. The "
-            f"causes assume {timeout}; set it with --election-timeout."
-            if self.settings_source == "assumed"
-            else f"Election timeout: {timeout} ({_TIMEOUT_SOURCES[self.settings_source]}).",
-        ]
-        if self.crash_failover_ms:
-            low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
-            found.append(f"In the simulation, an election after a crash takes {low} to {high}.")
-        if (
-            len(clocks := [f"{name_members([m.name])} {m.clock}" for m in self.members if m.files])
-            > 1
-        ):
+        found = [how_much_was_read(self.files)]
+        if self.settings_source != "assumed":
+            found.append(f"Election timeout: {timeout} ({_TIMEOUT_SOURCES[self.settings_source]}).")
+        elif self.changes:
+            found.append(
+                f"Election timeout: not found, so {timeout} is assumed (--election-timeout)."
+            )
+        clocks = [f"{name_members([m.name])} {m.clock}" for m in self.members if m.files]
+        if len(clocks) > 1:
             found.append(f"Clock offsets: {', '.join(clocks)}.")
         return found
 
@@ -150,10 +156,13 @@ class Audit:
         )
 
     def _describe_ending(self) -> Iterator[str]:
-        if signs := by_member(self.warning_signs, self.members):
+        if self.last_lines:
+            yield "\n".join(["The last lines about elections:", *map(str, self.last_lines)])
+        if signs := by_member(self.warning_signs):
             rows = (f"{name}: {text}" for name, texts in signs.items() for text in texts)
             yield _bullets("Warning signs:", rows)
-        yield _bullets("What to do next:", self.next_steps)
+        if self.next_steps:
+            yield _bullets("What to do next:", self.next_steps)
 
     def __repr__(self) -> str:
         return f"<Audit of {self.headline}>"
@@ -166,6 +175,7 @@ class Audit:
                 "members": [dataclasses.asdict(member) for member in self.members],
                 "files": [dataclasses.asdict(file) for file in self.files],
                 "changes": [change.to_dict() for change in self.changes],
+                "last_lines": [line.text for line in self.last_lines],
                 "headline": self.headline,
                 "leaderless": self.leaderless and self.leaderless.to_dict(),
                 "warning_signs": [sign.to_dict() for sign in self.warning_signs],
@@ -224,7 +234,7 @@ class Audit:
         trace, one = self.trace_of(change), self.changes[change]
         title = f"{one.to} takes over after {one.outage} without a leader"
         if not one.to:
-            title = f"{one.from_ or 'The leader'} stops leading, and the logs name no successor"
+            title = f"{one.from_ or 'The leader'} stops leading, and no successor was found"
         return plot_changes(trace, [one], title, None, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
@@ -234,7 +244,7 @@ class Audit:
             from electionlab.tools.audit.plot import png_of
 
             png = png_of(self.plot, len(self.members))
-        signs = by_member(self.warning_signs, self.members)
+        signs = by_member(self.warning_signs)
         page = report_of(
             self.headline,
             self.remarks,
@@ -244,6 +254,7 @@ class Audit:
             signs,
             self.next_steps,
             self.lease_losses,
+            self.last_lines,
         )
         write_atomically(path_of("path", path), [page])
 

@@ -17,7 +17,7 @@ from electionlab._util.untrusted import shown
 from electionlab._util.validation import path_of, real_number, whole_number
 from electionlab.tools.audit.all_down import with_outage_of_all
 from electionlab.tools.audit.causes import after_unseen_leader, judge
-from electionlab.tools.audit.changes import Change, Evidence, Leaderless, Member, iso
+from electionlab.tools.audit.changes import Change, Evidence, Member, iso
 from electionlab.tools.audit.clocks import Clock, align
 from electionlab.tools.audit.controllers import audit_of_controllers, of_servers, with_lease_losses
 from electionlab.tools.audit.files import read_logs
@@ -29,9 +29,9 @@ from electionlab.tools.audit.mixed_clusters import check_one_history, consistenc
 from electionlab.tools.audit.next_steps import next_steps
 from electionlab.tools.audit.outlook import doubt_about_calm, leaderless_at_end
 from electionlab.tools.audit.result import Audit
-from electionlab.tools.audit.settings import Settings, expected_failover, settings_at, settings_of
+from electionlab.tools.audit.settings import Settings, settings_at, settings_of
 from electionlab.tools.audit.terms import Term, complete, terms_of
-from electionlab.tools.audit.timeline import ClusterLog, seconds, time_of
+from electionlab.tools.audit.timeline import ClusterLog, time_of
 from electionlab.tools.audit.to_trace import Views
 from electionlab.tools.audit.warning_signs import warning_signs
 from electionlab.tools.logs.events import Kind, LogEvent
@@ -41,6 +41,14 @@ from electionlab.tools.logs.lines import utc
 #: The folder with example logs from a real three-member etcd cluster. Its leader changes were
 #: caused on purpose.
 EXAMPLE = Path(__file__).with_name("example")
+
+#: With these causes, the entry itself asks for the missing logs.
+_OPEN_CAUSES = ("unknown", "unreachable", "no_majority")
+_QUOTED_KINDS = {
+    Kind.WON, Kind.LEADER, Kind.ACQUIRES, Kind.FOLLOWS, Kind.FOLLOWER, Kind.CANDIDATE, Kind.TIMEOUT,
+    Kind.LOST, Kind.HIGHER, Kind.NO_QUORUM, Kind.RESIGNS, Kind.DEPOSED, Kind.LEADERLESS, Kind.RETRY,
+    Kind.SILENCE, Kind.LINK, Kind.HANDOVER, Kind.TRANSFER, Kind.ASKED,
+}  # fmt: skip
 
 Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
 
@@ -111,10 +119,11 @@ def audit(
     lost = cases[-1][0].loss if cases else None
     search = leaderless_at_end(record, lost.at if lost else None, settings.timeout)
     leaders = [term.leader for term in terms if term.leader]
-    expected = expected_failover(record.form, settings, record.size)
     listed = tuple(_describe_member(record, m, clocks.get(m, Clock())) for m in record.members)
     changes = tuple(itertools.starmap(_describe_change, cases))
     signs = tuple(warning_signs(record, logs))
+    doubt = "" if cases else doubt_about_calm(record, leaders)
+    lines = _last_lines(record) if doubt else []
     result = Audit(
         system=record.form.name,
         members=listed,
@@ -122,21 +131,19 @@ def audit(
         election_timeout_ms=round(settings.timeout * 1e3, 3),
         heartbeat_ms=round(settings.heartbeat * 1e3, 3),
         settings_source=settings.source,
-        crash_failover_ms=(round(expected[0] * 1e3), round(expected[1] * 1e3))
-        if expected
-        else None,
         files=files,
         notes=(
             *about_files,
             *record.notes,
-            *_notes_on_logs(record, size),
+            *_name_peers(record, lines),
+            *_notes_on_logs(record, size, any(c.cause in _OPEN_CAUSES for c in changes)),
             *_notes_on_terms(record, terms),
-            *_notes_on_end(search),
         ),
         leaderless=search,
-        doubt="" if cases else doubt_about_calm(record, leaders),
+        doubt=doubt,
+        last_lines=tuple(_quote_event(record, event) for event in lines),
         warning_signs=signs,
-        next_steps=tuple(next_steps(changes, signs, listed, settings.source == "assumed", search)),
+        next_steps=tuple(next_steps(changes, signs, search)),
         _views=Views(record, cases),
     )
     return with_lease_losses(result, record, every)
@@ -204,20 +211,16 @@ def _describe_change(case: Incident, verdict: Verdict) -> Change:
         sentence += f"; split votes in {where} prolonged the election"
     if barred := record.all({Kind.NON_VOTER}, case.elected - took, case.elected)[:1]:
         sentence += f"; {record.called(barred[0].member)} could not run, because it was not a voter"
-    warning = ""
-    expected = expected_failover(record.form, case.settings, record.size)
-    waited = verdict.cause == "quorum" or verdict.restarts
     timed = _failure_is_timed(case, verdict) and not case.loss and _shows_failure(case, verdict)
-    if timed and expected and took > 1.15 * expected[1] + case.slack and not waited:
-        warning = (
-            "With your settings an election after a crash takes "
-            f"{seconds(expected[0])} to {seconds(expected[1])}; this one took {seconds(took)}, "
-            "so look for a second cause."
-        )
     last = case.loss or case.won
     lines = {
         (e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, last) if e and e.line
     }
+    sentences = [re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + "."]
+    if verdict.cause in _OPEN_CAUSES:
+        more = _last_lines(record, max(case.since, last.at - took - 4 * case.timeout), case.elected)
+        lines = {(e.file, e.line): e for e in more} | lines
+        sentences += _name_peers(record, [e for e in more if record.name(e.peer) not in sentence])
     return Change(
         at=utc(last.at),
         from_=record.name(case.old) or None,
@@ -226,11 +229,28 @@ def _describe_change(case: Incident, verdict: Verdict) -> Change:
         without_leader_ms=round(took * 1e3) if timed else None,
         estimated=verdict.began is None or case.won.coarse,
         cause=verdict.cause,
-        sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
+        sentence=" ".join(sentences),
         evidence=tuple(_quote_event(record, e) for e in sorted(lines.values(), key=time_of)),
-        failover_warning=warning,
         all_down=bool(verdict.restarts),
     )
+
+
+def _last_lines(
+    record: ClusterLog, after: float = -math.inf, before: float = math.inf
+) -> list[LogEvent]:
+    """The last lines about elections, for a reader to judge where the rules find no cause."""
+    # One line of each kind, so that a run of retries does not push out the line that began it.
+    latest = {
+        (e.kind, e.member, e.peer): e for e in record.all(_QUOTED_KINDS, after, before + 1e-6)
+    }
+    return sorted({(e.file, e.line): e for e in latest.values() if e.line}.values(), key=time_of)[
+        -6:
+    ]
+
+
+def _name_peers(record: ClusterLog, lines: list[LogEvent]) -> Iterator[str]:
+    if peers := {event.peer for event in lines} - {"", *(event.member for event in lines)}:
+        yield f"The lines below name {record.called(*peers)}."
 
 
 def _shows_failure(case: Incident, verdict: Verdict) -> bool:
@@ -274,28 +294,24 @@ def _describe_member(record: ClusterLog, member: str, clock: Clock) -> Member:
     return Member(record.name(member), shown(member), files, offset, (low, high))
 
 
-def _notes_on_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
+def _notes_on_logs(record: ClusterLog, given_size: int | None, is_asked_for: bool) -> Iterator[str]:
     missing = [member for member in record.members if member not in record.logs]
     stated = given_size or record.all({Kind.VOTERS})
     if not record.logs and not record.unattributed.events:
         yield (
-            "No line about an election could be read, so changes may have been missed. The servers "
-            "must log at level INFO or finer, with a date and time in every line. If you exported "
-            "the logs from a log service, export the raw lines."
+            "The servers must log at level INFO or finer, with a date and time in every line. If "
+            "you exported the logs from a log service, export the raw lines."
         )
     elif record.logs and len(record.members) < record.size == 3 and not stated:
-        yield (
-            "The logs do not say how many members there are, so 3 are assumed (set it with "
-            "--members). Without the logs of all, some causes may be unknown."
-        )
-    elif 0 < len(record.logs) < record.size:
+        yield "Found no count of the members, so 3 are assumed (set it with --members)."
+    elif 0 < len(record.logs) < record.size and not is_asked_for:
         count = record.size - len(record.logs)
         who = (
             record.called(*missing)
             if len(missing) == count
             else f"{count} of {record.size} members"
         )
-        yield f"Log lines are missing from {who}, so some causes may be unknown."
+        yield f"Found no lines from {who}, so some causes may be unknown."
     if record.unattributed.first({Kind.WON, Kind.LATE, Kind.FSYNC, Kind.SILENCE}):
         yield "Some lines do not say who wrote them. One file per member gives better results."
     roles = record.all({Kind.FOLLOWER, Kind.CANDIDATE})
@@ -303,7 +319,7 @@ def _notes_on_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
         hint = " etcd logs milliseconds with --logger=zap." if record.form is ETCD else ""
         yield f"The logs give times in whole seconds, so durations are rough.{hint}"
     if roles and not any(event.zoned for event in roles):
-        yield "The logs name no time zone, so their times are taken as UTC."
+        yield "Found no time zone, so the times are taken as UTC."
 
 
 def _notes_on_gaps(record: ClusterLog) -> Iterator[str]:
@@ -313,16 +329,8 @@ def _notes_on_gaps(record: ClusterLog) -> Iterator[str]:
             yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
 
 
-def _notes_on_end(search: Leaderless | None) -> Iterator[str]:
-    if search:
-        text = f"When the logs end, {search.who} still had no leader, since {iso(search.since)}."
-        if not search.certain:
-            text += " This proves no outage, as later lines or other logs may show a leader."
-        yield text
-
-
 def _notes_on_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
     if unseen := [term for term in terms[1:] if not term.began]:
         which = ", ".join(f"{record.called(t.leader)} in term {t.number}" for t in unseen[:10])
         more = f" and {len(unseen) - 10} more" if len(unseen) > 10 else ""
-        yield f"Some elections are not listed, because the winner's log lacks them: {which}{more}."
+        yield f"Some elections are not listed, because their lines were not found: {which}{more}."

@@ -1,22 +1,16 @@
-"""Determines a cluster's timeouts, and simulates how long a failover takes with them."""
+"""Determines a cluster's timeouts."""
 
 from __future__ import annotations
 
 import dataclasses
-import functools
 import math
 import re
 import statistics
 
-import numpy as np
-
-from electionlab.protocols.presets import presets
-from electionlab.sweeps.failover import simulate_failovers
 from electionlab.tools.audit.timeline import ClusterLog
-from electionlab.tools.logs.events import Format, Kind
+from electionlab.tools.logs.events import Kind
 from electionlab.tools.logs.formats import ETCD, HASHICORP
 
-_TRIALS = 400
 #: Common values of hashicorp/raft's election timeout in seconds, the most likely first.
 _COMMON_TIMEOUTS = (1, 5, 2, 3, 0.5, 10, 7, 0.3, 0.2, 0.1, 0.05, 15)
 
@@ -108,15 +102,14 @@ def _infer_hashicorp_settings(record: ClusterLog, given: float | None) -> Settin
         for timeout in log.all({Kind.TIMEOUT})[:10]:
             if not timeout.peer and (began := log.last({Kind.FOLLOWER}, before=timeout.at)):
                 waits.append(timeout.at - began.at)
-    typical = statistics.median_low(waits) if waits else 0.0
+    typical = statistics.median_low(waits) if len(waits) > 1 else 0.0
     # Estimate the lease timeout, which is how long a leader waits for answers from a majority. When
     # a follower has been silent for longer than this timeout, the leader logs the length of the
     # silence. The logged lengths are therefore just above the timeout.
-    spans = [event.span for event in record.all({Kind.SILENCE}) if event.span > 0.04]
-    round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
-    lease = min(statistics.multimode(round_ones), default=0.0)
-    if round_ones.count(lease) < 3 and (lease > min([*spans, given or typical or 5]) + 0.001):
-        lease = 0.0
+    # A leader that checks late logs any length, so the same one must come up at several times.
+    silences = [e for e in record.all({Kind.SILENCE}) if e.span > 0.04 and e.span % 0.025 < 0.008]
+    spans = [span for span, _ in {(round(e.span // 0.025 / 40, 3), e.at // 2) for e in silences}]
+    lease = min((span for span in statistics.multimode(spans) if spans.count(span) > 1), default=0)
     stated = re.search(
         r"LeaseTimeout:([1-9]\d{6,11})", "".join(e.text for e in record.all({Kind.LEASE}))
     )
@@ -129,47 +122,3 @@ def _infer_hashicorp_settings(record: ClusterLog, given: float | None) -> Settin
     return Settings(
         wait or 1.0, (wait or 1.0) / 10, source, bool(record.all({Kind.PRE_VOTE})), lease
     )
-
-
-@functools.lru_cache(maxsize=16)
-def expected_failover(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
-    """Simulates leader crashes with a cluster's settings, and returns the range of failover times.
-
-    The range is the 1st and the 99th percentile, in seconds. Returns None if the timeout is only
-    assumed, if the settings or the cluster's size are outside the limits of the simulation, or if
-    too many simulated failovers do not finish.
-    """
-    if settings.source == "assumed":
-        return None
-    timeout, beat = round(settings.timeout * 1e3), round(settings.heartbeat * 1e3)
-    if not (3 <= size <= 15 and 2 <= 2 * beat <= timeout <= min(200 * beat, 100_000)):
-        return None
-    settle = timeout
-    if form is ETCD:
-        protocol = presets["etcd"].from_settings(
-            size,
-            heartbeat_interval_ms=beat,
-            election_timeout_ms=timeout,
-            pre_vote=settings.pre_vote,
-        )
-    elif form is HASHICORP:
-        protocol = presets["hashicorp_raft"].from_settings(
-            size,
-            heartbeat_timeout_ms=timeout,
-            leader_lease_timeout_ms=timeout / 2,
-            # The logs do not state this setting. Take the default, but limit the number of messages
-            # to simulate if the timeout is very long.
-            commit_timeout_ms=min(beat, max(50, timeout / 200)),
-            pre_vote=settings.pre_vote,
-        )
-        # The followers start their periodic checks together, and need several to drift apart.
-        settle = 8 * timeout
-    else:
-        protocol = presets["zookeeper"].from_settings(
-            size, tick_time_ms=beat, sync_limit=timeout // beat
-        )
-    took, _ = simulate_failovers(protocol, settle, 2 * beat, 1, _TRIALS)
-    if np.isinf(np.percentile(took, 99, method="higher")):
-        return None
-    low, high = np.percentile(took, (1, 99)) / 1e3
-    return float(low), float(high)

@@ -209,6 +209,7 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
                 Kind.NO_QUORUM,
                 Kind.RESIGNS,
                 Kind.ABORTS,
+                Kind.DEPOSED,
                 Kind.WON,
                 Kind.CHOSEN,
                 Kind.START,
@@ -216,7 +217,7 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
             },
             before=limit,
         )
-        if ended and ended.kind in {Kind.NO_QUORUM, Kind.RESIGNS, Kind.ABORTS}:
+        if ended and ended.kind in {Kind.NO_QUORUM, Kind.RESIGNS, Kind.ABORTS, Kind.DEPOSED}:
             # Check that this member led in the epoch just before the first logged election. In
             # ZooKeeper, the member's next vote shows its epoch.
             if votes := log.all({Kind.ASKED}, ended.at, ended.at + 2, member):

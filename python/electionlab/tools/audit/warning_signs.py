@@ -12,7 +12,7 @@ from typing import Any
 from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted
 from electionlab._util.untrusted import shown
-from electionlab.tools.audit.changes import Member, iso
+from electionlab.tools.audit.changes import iso
 from electionlab.tools.audit.timeline import ClusterLog, name_members, seconds
 from electionlab.tools.logs.events import Kind, LogEvent
 from electionlab.tools.logs.formats import HASHICORP
@@ -105,14 +105,9 @@ def _is_trouble(record: ClusterLog, event: LogEvent) -> bool:
     )
 
 
-def by_member(signs: Sequence[WarningSign], members: Sequence[Member]) -> dict[str, list[str]]:
-    """Returns the warning signs as text under each member's name, also for members without any."""
-    found: dict[str, list[str]] = {member.name: [] for member in members}
+def by_member(signs: Sequence[WarningSign]) -> dict[str, list[str]]:
+    """Returns the warning signs as text under each member's name."""
+    found: dict[str, list[str]] = {}
     for sign in signs:
-        found.setdefault(sign.member, []).append(str(sign))
-    logged = {member.name for member in members if member.files}
-    return {
-        name_members([name or "unknown author"]): texts
-        or ["none in the lines that were read" if name in logged else "not known (no log)"]
-        for name, texts in found.items()
-    }
+        found.setdefault(name_members([sign.member or "unknown author"]), []).append(str(sign))
+    return found

@@ -58,8 +58,9 @@ _LEASE_IN_ERROR = re.compile(
     r"/namespaces/([\w.-]{1,253})/(?:leases|configmaps|endpoints)/([\w.:-]{0,252}\w)"
     r'|\b(?:leases\.coordination\.k8s\.io|configmaps|endpoints) "(?:[\w.-]{1,253}/)?([\w.:-]+)"'
 )
+_WRAPPED_REST = re.compile(rb'(?:\n[ \t]+(?![^\n]{0,200}\d\d:\d\d:\d\d)[A-Za-z"][^\n]*){1,3}')
 _KLOG_STAMP = re.compile(
-    r"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d\.\d{6}) +\d+ \S{1,80}\] ", re.ASCII
+    r"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d\.\d{6}) +(?:\d+ )?\S{1,80}\] ", re.ASCII
 )
 _DATED_STAMP = re.compile(
     r"(?P<local>2\d{3}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d{1,9})?)"
@@ -134,6 +135,10 @@ class LeaseLog:
             end = 0
             while (at := block.find(keyword, end)) >= 0:
                 end = block.find(b"\n", at) % (len(block) + 1)
+                # A pasted line may be wrapped before its error.
+                wrapped = _WRAPPED_REST.match(block, end)
+                if wrapped and not any(word in wrapped[0] for word in _KEYWORDS):
+                    end = wrapped.end()
                 found.add((block.rfind(b"\n", 0, at) + 1, end))
         before = 0
         for start, end in sorted(found):
@@ -199,7 +204,7 @@ def _match_wording(text: str) -> tuple[str, re.Match[str]] | None:
 
 
 def _parse_line(raw: bytes, number: int) -> LeaseLine | None:
-    text = COLOUR.sub("", raw.decode(errors="replace")).strip()
+    text = " ".join(map(str.strip, COLOUR.sub("", raw.decode(errors="replace")).split("\n")))
     # Each logger or collector that quotes the message escapes its quotation marks once more.
     plain = re.sub(r'(?<!\\)\\+"|""(?=\w)|(?<=\w)""', '"', text).replace("\\t", "\t")
     if not (wording := _match_wording(plain)):

@@ -148,6 +148,7 @@ class _Run:
                 if successor := self._leader():
                     self._ask_node(successor, op="propose", value=_SNAPSHOT_INDEX)
                 self._pass_time(5000, lambda: any(call.reply for call in new_calls()))
+                self._pass_time(200)
         finally:
             self.terms_led = len({c.term for c in known + self.calls if c.leads and c.term <= term})
             self.snapshot_calls, self.calls = new_calls(), known
@@ -178,6 +179,9 @@ class _Run:
         self._limits.check()
         line = json.dumps({**request, "now_ms": self._now_ms}).encode()
         answer = self._answers[node] = self._processes[node].ask(line)
+        if "lacks" in answer:
+            text = f"the solution's ApplyMsg lacks the course's field {answer['lacks']!r:.40}"
+            raise ProgramError("build", text)
         self.stores |= "store" in answer
         self.compacts |= bool(answer.get("store", {}).get("snapshot"))
         self.blocks |= "blocks" in answer

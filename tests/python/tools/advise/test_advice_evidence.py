@@ -190,12 +190,23 @@ def test_a_count_is_compared_within_its_noise(
 
 
 @pytest.mark.slow
-def test_unexplained_changes_rule_out_timeouts_below_the_current_one() -> None:
+def test_unexplained_changes_rule_out_any_recommendation() -> None:
     line = "consul --setting 1 --setting 5 --current 4 --pauses-per-hour 0 --round-trip 1 --json"
-    for observed, multiplier in ((0, 1), (90, 4)):
-        result = json.loads(command(f"{line} --observed {observed}").output)
+    for observed, setting in ((0, {"raft_multiplier": 1}), (4, None), (90, None)):
+        done = command(f"{line} --observed {observed}")
+        result = json.loads(done.output)
         assert [row["setting"]["raft_multiplier"] for row in result["rows"]] == [1, 4, 5]
-        assert result["recommended"]["setting"] == {"raft_multiplier": multiplier}
+        assert (result["recommended"] or {}).get("setting") == setting
+        assert done.exit_code == (0 if setting else 1)
+
+
+@pytest.mark.slow
+def test_a_pasted_histogram_of_fsyncs_is_enough() -> None:
+    pasted = "".join(
+        f"  {line}\n" for line in PAGES[0].splitlines() if "fsync_duration_seconds_b" in line
+    )
+    advice = advise("etcd", metrics=pasted, pauses_per_hour=0)
+    assert ["round trips" in guess for guess in advice.guesses] == [True]
 
 
 def test_a_page_with_only_buckets_is_enough() -> None:

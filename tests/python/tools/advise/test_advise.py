@@ -224,7 +224,10 @@ def test_consul_metrics_are_read_from_standard_input() -> None:
         ({"system": "etdc"}, "did you mean 'etcd'"),
         ({"metrics": ""}, "page 1 has no samples"),
         ({"metrics": CONSUL % (0.5, 1)}, "no complete histogram etcd_disk_wal_fsync"),
-        ({"metrics": PAGES[0].replace("round_trip", "x")}, "no samples of etcd_network_peer"),
+        (
+            {"metrics": [PAGES[0].replace("round_trip", "x"), PAGES[1]]},
+            "no samples of etcd_network_peer",
+        ),
         ({"metrics": PAGES[0].replace("} 541", "} 5")}, "not a cumulative histogram"),
         ({"metrics": [PAGES[0]] * 2}, "the same member"),
         ({"metrics": PAGES[0] + PAGES[1]}, "one page per member"),

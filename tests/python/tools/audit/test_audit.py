@@ -132,7 +132,7 @@ def test_a_missing_member_causes_no_wrong_answer(name: str, left_out: int) -> No
     del paths[left_out]
     audit = el.audit(paths)
     assert audit.changes
-    assert any("missing" in note for note in audit.notes)
+    assert re.search("no lines from|logs? of ", " ".join(str(audit).split()))
     causes = {change.term: change.cause for change in whole(name).changes}
     for change in audit.changes:
         true = causes[term_of(change, name)]
@@ -235,7 +235,7 @@ def test_the_first_election_and_a_late_heartbeat_are_not_leader_changes(tmp_path
     for name in files:
         files = without(files, name, at - 2, at + 99)
     files["member1.log"].append(LATE.format(0))
-    assert audit_of(files, tmp_path).headline == "etcd: no leader changes in these logs"
+    assert audit_of(files, tmp_path).headline == "etcd: found no leader changes"
 
 
 def test_systemd_lines_distinguish_a_killed_zookeeper_from_a_stopped_one(tmp_path: Path) -> None:
@@ -250,16 +250,12 @@ def test_systemd_lines_distinguish_a_killed_zookeeper_from_a_stopped_one(tmp_pat
         assert (change.term, change.from_, change.to, cause) in facts(audit_of(files, tmp_path))
 
 
-def test_the_audit_reports_settings_expected_failover_and_split_votes() -> None:
-    assert whole("example").crash_failover_ms == pytest.approx((900, 1800), abs=100)
+def test_the_audit_reports_settings_and_split_votes() -> None:
     assert (whole("consul").election_timeout_ms, whole("consul").settings_source) == (
         1000,
         "inferred",
     )
     assert "split votes in term 3" in whole("consul").changes[0].sentence
-    assert not whole("example").changes[1].failover_warning
-    hurried = el.audit(example=True, election_timeout_ms=500, heartbeat_ms=50)
-    assert "this one took 1.8 s, so look for a second cause" in hurried.changes[1].failover_warning
 
 
 @pytest.mark.parametrize(

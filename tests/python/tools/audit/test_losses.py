@@ -194,8 +194,67 @@ def test_a_newly_followed_leader_is_calm_only_if_it_led_before(tmp_path: Path) -
 
 def test_two_announced_leaders_are_named(tmp_path: Path) -> None:
     line = "[INFO]  agent.server: New leader elected: payload=consul-"
-    headline = audit_of(log((0, f"{line}1"), (9, f"{line}2")), tmp_path).headline
-    assert "consul-1 and consul-2" in headline
+    audit = audit_of(log((0, f"{line}1"), (9, f"{line}2")), tmp_path)
+    assert [each.line for each in audit.last_lines] == [1, 2]
+    assert "consul-1 and consul-2" in str(audit)
+
+
+def test_one_late_check_gives_no_timeout(tmp_path: Path) -> None:
+    late = [(at, text.replace("500.1ms", "1.3274s")) for at, text in STEPS_DOWN]
+    assert audit_of(log(*late), tmp_path).settings_source == "assumed"
+
+
+LOST = 0, "[INFO]  nomad: cluster leadership lost"
+ZOOKEEPER = "[myid:{0}] - INFO  [QuorumPeer[myid={0}]:QuorumPeer@1] - {1}".format
+BROADCASTS = "Peer state changed: leading - broadcast"
+
+
+@pytest.mark.parametrize(
+    ("lines", "old", "new"),
+    [
+        (
+            [LOST, runs(1, 52), (2, f"{STEPS_DOWN[3][1]} leader-address=b:1 leader-id=b")],
+            "a:1",
+            "b",
+        ),
+        ([LOST, runs(1, 52), (2, "[INFO]  raft: election won: term=52 tally=2")], "a:1", "a:1"),
+        (
+            [(0, "I | etcdserver: a1 finished leadership transfer from a1 to b2 (took 1s)")],
+            "a1",
+            "b2",
+        ),
+        (
+            [
+                (0, ZOOKEEPER(4, "Exception when following the leader")),
+                (1, ZOOKEEPER(4, BROADCASTS)),
+            ],
+            None,
+            "4",
+        ),
+    ],
+)
+def test_the_leaders_that_an_excerpt_names_are_listed(
+    lines: list[tuple[float, str]], old: str | None, new: str, tmp_path: Path
+) -> None:
+    [change] = audit_of(log(*lines), tmp_path).changes
+    assert (change.from_, change.to) == (old, new)
+    assert {each.line for each in change.evidence} == set(range(1, len(lines) + 1))
+
+
+def test_the_member_with_the_higher_term_is_named(tmp_path: Path) -> None:
+    higher = '[ERROR] raft: peer has newer term, stopping replication: peer="{Voter node-c c:1}"'
+    other = '[INFO]  raft: aborting pipeline replication: peer="{Voter node-b b:1}"'
+    [change] = audit_of(log((0, higher), STEPS_DOWN[3], (0, other)), tmp_path).changes
+    assert set(re.findall(r"node-\w", change.sentence)) == {"node-c"}
+
+
+def test_a_lease_gets_a_cause_only_from_a_failed_request_even_if_wrapped(tmp_path: Path) -> None:
+    head = "E0513 09:30:34.360783  leaderelection.go:1] "
+    end = f"{head}failed to renew lease a/b: failed to tryAcquireOrRenew context deadline exceeded"
+    request = [f"{head}Failed to update lock:", '  Put "https://api": context deadline exceeded']
+    for lines, cause in ([end], "unknown"), ([*request, end], "slow"):
+        [loss] = audit_of({"log": lines}, tmp_path).lease_losses
+        assert (loss.cause, loss.at is None) == (cause, False)
 
 
 def test_a_guessed_size_is_called_a_guess(tmp_path: Path) -> None:

@@ -21,6 +21,11 @@ BUGS = {
     "vote-not-stored": "the vote is not written to the disk",
     "logs-compared-by-length": "a voter compares only the lengths of the logs",
     "vote-cleared-by-append": "an append of the current term clears the vote",
+    "half-is-a-majority": "two of four votes elect a leader",
+    "batch-overcounted": "a leader sends 100 entries at once, but counts all that it has",
+    "snapshot-drops-log": "a follower drops the entries after a new snapshot",
+    "snapshot-goes-back": "a follower applies again what follows an old snapshot",
+    "snapshot-reply-sets-term": "a leader takes the term of any reply to a snapshot",
 }
 
 
@@ -113,7 +118,8 @@ class Raft(RaftNode):
 
     def count_vote(self, voter):
         self.votes.add(voter)
-        if len(self.votes) >= self.majority:
+        half = self.bug == "half-is-a-majority" and 2 * len(self.votes) > len(self.peers)
+        if half or len(self.votes) >= self.majority:
             self.become_leader()
 
     def become_leader(self):
@@ -145,7 +151,7 @@ class Raft(RaftNode):
             term=self.term,
             prev_log_index=prev,
             prev_log_term=self.term_at(prev),
-            entries=self.log[prev:],
+            entries=self.log[prev : prev + 100 if self.bug == "batch-overcounted" else None],
             leader_commit=self.commit_index,
         )
 
@@ -192,6 +198,8 @@ class Raft(RaftNode):
             return
         if message.success:
             is_guessed = self.bug == "match-index-from-log-length"
+            if self.bug == "batch-overcounted":
+                is_guessed = message.match_index == self.next_index[sender] + 99
             match = len(self.log) if is_guessed else message.match_index
             self.match_index[sender] = max(self.match_index[sender], match)
             self.next_index[sender] = self.match_index[sender] + 1
@@ -272,9 +280,46 @@ class PreVote(Raft):
             super().start_election()
 
 
+class FirstLog(Raft):
+    def on_start(self, stored):
+        super().on_start(stored or {"term": 1, "log": [{"term": 1, "value": None}] * 2})
+        self.commit(1)
+
+
+class Snapshots(Raft):
+    """Figure 13, with a snapshot at every third entry. Its state is the list of applied entries."""
+
+    def send_entries(self, peer):
+        last = self.last_applied // 3 * 3
+        if self.next_index[peer] > last:
+            return super().send_entries(peer)
+        end = {"last_included_index": last, "last_included_term": self.term_at(last)}
+        return self.send(peer, "InstallSnapshot", term=self.term, data=self.log[:last], **end)
+
+    def on_install_snapshot(self, sender, message):
+        last = message.last_included_index if message.term == self.term else 0
+        if last:
+            self.role = "follower"
+            self.reset_election_timer()
+        if last > self.commit_index or (last and self.bug == "snapshot-goes-back"):
+            if self.log[:last] != message.data or self.bug == "snapshot-drops-log":
+                self.log = message.data
+                self.store()
+            self.commit_index, self.last_applied = max(last, self.commit_index), last
+        self.send(sender, "InstallSnapshotReply", term=self.term, last=last)
+
+    def on_install_snapshot_reply(self, sender, message):
+        if self.bug == "snapshot-reply-sets-term":
+            self.term = message.term
+        if self.role == "leader" and message.term == self.term:
+            self.next_index[sender] = max(self.next_index[sender], message.last + 1)
+
+
 #: Other correct programs.
 VARIANTS = {
     "election-only": ElectionOnly,
+    "first-log": FirstLog,
+    "snapshots": Snapshots,
     "no-op": NoOp,
     "ticks": Ticks,
     "pre-vote": PreVote,
@@ -287,4 +332,4 @@ if __name__ == "__main__":
         Raft.bug = name
     elif name and name not in VARIANTS:
         sys.exit(f"{name!r}: must be one of {', '.join([*BUGS, *VARIANTS])}")
-    VARIANTS.get(name, Raft).run()
+    VARIANTS.get(name, Snapshots if name.startswith("snapshot-") else Raft).run()

@@ -30,6 +30,29 @@ def test_a_students_bug_is_found_and_shrunk(bug: str) -> None:
     assert 0 < len(result.steps) <= 25
 
 
+@pytest.mark.parametrize(
+    ("bug", "schedule", "rule"),
+    [
+        ("half-is-a-majority", "quorum-4", "leader_has_quorum"),
+        ("batch-overcounted", "far-behind", "commit_has_quorum"),
+        ("snapshot-drops-log", "late-snapshot", "acknowledged_entries_kept"),
+        ("snapshot-goes-back", "late-snapshot", "applied_in_order"),
+        ("snapshot-reply-sets-term", "old-snapshot-reply", "term_never_decreases"),
+    ],
+)
+def test_bugs_of_other_sizes_long_logs_and_snapshots_are_found(
+    bug: str, schedule: str, rule: str
+) -> None:
+    assert el.test_raft(python_raft(bug), schedule=schedule).rule == rule
+
+
+@pytest.mark.parametrize("variant", ["snapshots", "first-log"])
+def test_snapshots_and_a_first_log_leave_no_rule_unchecked(variant: str) -> None:
+    result = el.test_raft(python_raft(variant), runs=1)
+    assert (result.verdict, result.unchecked, result.missed) == ("passed", {}, {}), str(result)
+    assert bool(result.totals["snapshots"]) == (variant == "snapshots")
+
+
 @pytest.mark.parametrize("variant", ["no-op", "ticks", "slow-heartbeat"])
 def test_a_correct_variant_survives_random_faults(variant: str) -> None:
     result = el.test_raft(python_raft(variant), schedule="random-faults", runs=1)

@@ -1,5 +1,6 @@
 """The safety schedules reach their situations in programs of any shape, and find their bugs."""
 
+import contextlib
 import sys
 from pathlib import Path
 
@@ -48,10 +49,11 @@ def test_a_schedule_finds_its_bug_in_its_first_run(schedule: str, words: str, ru
     "words", ["pre-vote", "one-entry lazy one-call no-op sticky", "election-only sticky"]
 )
 def test_a_correct_program_reaches_every_situation_and_breaks_no_rule(words: str) -> None:
-    with raft(words, 3) as three, raft(words, 5) as five:
+    with contextlib.ExitStack() as stack:
+        programs = {nodes: stack.enter_context(raft(words, nodes)) for nodes in (3, 4, 5, 7)}
         for name, schedule in SCHEDULES.items():
             if not (schedule.needs_log and "election-only" in words):
-                outcome = schedule.play(three if schedule.nodes == 3 else five, 0, False)
+                outcome = schedule.play(programs[schedule.nodes], 0, False)
                 assert (name, outcome.missed, outcome.cluster.history.broken) == (name, "", None)
 
 

@@ -10,4 +10,8 @@ type ApplyMsg struct {
 	CommandValid bool
 	Command      any
 	CommandIndex int
+
+	SnapshotValid               bool
+	Snapshot                    []byte
+	SnapshotTerm, SnapshotIndex int
 }

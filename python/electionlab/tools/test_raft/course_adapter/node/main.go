@@ -57,6 +57,7 @@ type answer struct {
 	TickMs       int       `json:"tick_ms,omitzero"`
 	ElectionOnly bool      `json:"election_only,omitzero"`
 	Blocks       bool      `json:"blocks,omitzero"` // only for the probe
+	Lacks        string    `json:"lacks,omitzero"`  // a field of ApplyMsg, which ends the probe
 }
 
 type disk struct {
@@ -115,11 +116,11 @@ func (n *node) start() {
 	go func() {
 		for message := range channel.Seq() {
 			if fields := flat(message, "", object{}); fields[".CommandValid"] == true {
-				index := int(fields[".CommandIndex"].(float64))
+				index := n.number(fields, "CommandIndex", "CommandIdx", "CommandId", "Index")
 				n.next.Apply = append(n.next.Apply, applied{n.place(index), fields[".Command"]})
 				n.takeSnapshot(index)
 			} else if fields[".SnapshotValid"] == true {
-				n.installSnapshot(reflect.Indirect(message))
+				n.installSnapshot(fields, reflect.Indirect(message).FieldByName("Snapshot"))
 			}
 		}
 	}()
@@ -127,6 +128,17 @@ func (n *node) start() {
 		reflect.ValueOf(peers), reflect.ValueOf(start.Node - 1), persister, channel,
 	})
 	n.raft = made[0].Interface().(interface{ GetState() (int, bool) })
+}
+
+// number returns a field of ApplyMsg, which some solutions have renamed.
+func (n *node) number(fields object, names ...string) int {
+	for _, name := range names {
+		if value, found := fields["."+name].(float64); found {
+			return int(value)
+		}
+	}
+	n.next.Lacks = names[0]
+	return 0
 }
 
 // takeSnapshot asks for a snapshot at the same indexes as the course's tester. The judge checks the
@@ -145,10 +157,16 @@ func (n *node) takeSnapshot(index int) {
 }
 
 // installSnapshot handles a snapshot on the channel. In 2021 and 2022, the service confirmed it.
-func (n *node) installSnapshot(message reflect.Value) {
-	term := int(message.FieldByName("SnapshotTerm").Int())
-	index := int(message.FieldByName("SnapshotIndex").Int())
-	data := message.FieldByName("Snapshot").Bytes()
+func (n *node) installSnapshot(fields object, snapshot reflect.Value) {
+	term := n.number(fields, "SnapshotTerm")
+	index := n.number(fields, "SnapshotIndex", "SnapshotIdx", "SnapshotId")
+	if snapshot.Kind() != reflect.Slice {
+		n.next.Lacks = "Snapshot"
+	}
+	if n.next.Lacks != "" {
+		return
+	}
+	data := snapshot.Bytes()
 	raft, confirms := n.raft.(interface{ CondInstallSnapshot(int, int, []byte) bool })
 	if confirms && !raft.CondInstallSnapshot(term, index, data) {
 		return
