@@ -117,7 +117,7 @@ def test_snapshots_are_taken_and_judged(
 ) -> None:
     monkeypatch.setattr(shrinking, "WORK", 0)
     result = el.test_raft(variant(LAYOUT, tmp_path, (old, new)), schedule="late-snapshot", runs=1)
-    assert (result.rule, result.complete) == (rule, True), str(result)
+    assert (result.rule, result.unchecked) == (rule, {}), str(result)
     assert result.totals["snapshots"] > 0
 
 

@@ -52,6 +52,7 @@ class Service:
     def __init__(self, link: socket.socket) -> None:
         self._link, self._lock = link, threading.Lock()
         self._serials = itertools.count()
+        self._for_handler: list = []
 
     def record(self, kind: str, **event: object) -> None:
         line = json.dumps({"t": time.monotonic(), "kind": kind, **event}) + "\n"
@@ -184,16 +185,19 @@ class Service:
             if command := self.command:
                 command.send_signal(signal.SIGHUP)
         elif self.style == "signals":
-            self.in_handler = getattr(self.election, method), (handled := threading.Event())
-            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
-            handled.wait()
+            self._for_handler.append((getattr(self.election, method), handled := threading.Event()))
+            # Python postpones the handler of a signal that comes just before a blocking read.
+            while not handled.is_set():
+                signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+                handled.wait(0.2)
         else:
             getattr(self.election, method)()
 
     def on_signal(self, number: int, frame: object) -> None:
-        method, handled = self.in_handler
-        method()
-        handled.set()
+        while self._for_handler:
+            method, handled = self._for_handler.pop(0)
+            method()
+            handled.set()
 
     def put(self) -> None:
         """Writes with the latest leadership, even if that has ended and this copy waits again."""

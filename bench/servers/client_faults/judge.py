@@ -10,7 +10,8 @@ and from the harness:
   until a majority works again. Its ``effect`` is "pause", "kill", "network", "servers", or
   "removal" of the key with ``token`` by an outsider. It is ``total`` if no request gets through,
   and has a ``delay_s`` if each message takes that much longer. With the effect "rival", a
-  contender of another library leads from ``leads_s`` on.
+  contender of another library leads from ``leads_s`` on. At ``revokes_s``, a frozen leader of etcd
+  thaws. It may then revoke valid leases (etcd-io/etcd#15247), which counts as a removal.
 - ``stall``: the machine did not run the harness ``until`` then. It counts as a pause of everybody.
 
 Safety is checked on the order of events. Deadlines are generous, and pauses do not count.
@@ -40,6 +41,7 @@ class Verdict:
 
     - "warning": from when a leader that was cut off knew, until the servers let its key expire.
     - "notice": from an outsider's request to remove the leader's key, until the leader knew.
+    - "revoked": from when a thawed server revoked a valid lease, until the leader knew.
     - "vacancy": an election's longest time without a leader, minus the TTL.
     - "handover": from a leader's call of resign or close, until its successor knew.
     """
@@ -154,7 +156,11 @@ class _Case:
             removed = self.first("fault", token=token)
             late_s = self.running_s(gone, knew, who)
             text = f"{who} was told {late_s:.3f} s after its key {token} was gone"
-            if removed > gone:
+            thaws = (fault.get("revokes_s", math.inf) for fault in self.all("fault"))
+            if any(t <= gone < min(t + 1, knew) for t in thaws):
+                self.check(3, late_s <= self.ttl_s, text)
+                self.margins["revoked"].append(late_s)
+            elif removed > gone:
                 # A successor's election also shows that the key is gone, and may be seen sooner.
                 later = [e["t"] for e in self.all("elected") if e["token"] > token]
                 # A program runs on while the command that has started it is paused.

@@ -6,6 +6,7 @@ Each comes with the scenario that shows it, and with the promise that the judge 
 from __future__ import annotations
 
 import contextlib
+import os
 import threading
 import time
 from collections.abc import Callable
@@ -25,6 +26,7 @@ class Bug:
     arguments: dict = field(default_factory=dict)
     long_ttl: bool = True
     systems: tuple[str, ...] = ("etcd", "zookeeper")
+    styles: tuple[str, ...] = ()
 
 
 BUGS: dict[str, Bug] = {}
@@ -102,6 +104,11 @@ def a_leader_looks_at_its_key_only_when_it_renews() -> None:
     def refresh(refresh, entry):
         if entry.ahead:
             refresh(entry)
+
+
+@bug(4, "no_fault", styles=("fork",), systems=("etcd",))
+def a_forked_child_leads() -> None:
+    _election.Leadership._pid = property(lambda _: os.getpid(), lambda *_: None)
 
 
 @bug(3, "foreign_rival", long_ttl=False, systems=("zookeeper",))

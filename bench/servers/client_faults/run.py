@@ -116,7 +116,7 @@ async def plant(run: Run) -> None:
         for _ in range(3):
             async with few:
                 path, ttl_s = f"/planted{next(run.numbers)}", LONG_TTL_S if bug.long_ttl else TTL_S
-                trial = await run.play(scenario, path, ttl_s, bug=name)
+                trial = await run.play(scenario, path, ttl_s, bug=name, styles=bug.styles)
             await asyncio.sleep(AT_ONCE_S + 1 if bug.promise == 5 else 0.5)  # until it is overdue
             if bug.promise in dict(judge(trial.history()).broken):
                 return
@@ -252,6 +252,8 @@ def markdown(report: Report) -> str:
         + "; ".join(f"{n:,} {style}" for style, n in sorted(report.styles.items())),
         f"- Handover after a clean exit (s): {_margin_cell(total, 'handover', max)}, in "
         f"{len(total.margins['handover']):,} cases",
+        f"- Valid leases of leaders that a thawed server revoked: {len(total.margins['revoked'])}, "
+        f"noticed within {max(total.margins['revoked'], default=0):.2f} s",
         f"- Requests in a life cycle: {dict(Counter(label for label, _ in report.lost))}",
         f"- Lost in fewer than four ways: {', '.join(partly) or 'none'}",
         f"- Stalls of the machine: {sum(report.stalls_s):.0f} s in all, the longest "

@@ -396,6 +396,8 @@ async def freeze_leader(run: Run, _member: int, fault: dict) -> None:
     await asyncio.to_thread(run.servers.pause, member)
     fault["until"] = await _wait_for_majority(run, [each for each in MEMBERS if each != member], 2)
     await asyncio.sleep(3 * SHORT_TTL_S)
+    if run.system == "etcd":
+        fault["revokes_s"] = time.monotonic()
     await asyncio.to_thread(run.servers.resume, member)
     await asyncio.sleep(SHORT_TTL_S)
 

@@ -458,13 +458,11 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
         case.form is ETCD and not case.knows_timeout()
     ):
         return None
-    if case.form is HASHICORP and case.settings.source == "assumed":
-        return None  # The cluster may have a short timeout, with heartbeats to match.
     record, beat = case.record, case.settings.heartbeat
     for timeout in record.all({Kind.TIMEOUT}, case.left - 2 * case.timeout, case.left + case.slack)[
         ::-1
     ]:
-        if case.loss and timeout.peer not in ("", case.old):
+        if not case.won.term and timeout.peer not in ("", case.old):
             continue  # This follower already had another leader.
         member, log = timeout.member, record.log(timeout.member)
         wait = settings_at(record, case.settings, member, timeout.at).timeout

@@ -106,10 +106,12 @@ def _infer_hashicorp_settings(record: ClusterLog, given: float | None) -> Settin
     # Estimate the lease timeout, which is how long a leader waits for answers from a majority. When
     # a follower has been silent for longer than this timeout, the leader logs the length of the
     # silence. The logged lengths are therefore just above the timeout.
-    # A leader that checks late logs any length, so the same one must come up at several times.
+    # A leader that checks late logs any length, so a length must recur or fit the waits.
     silences = [e for e in record.all({Kind.SILENCE}) if e.span > 0.04 and e.span % 0.025 < 0.008]
     spans = [span for span, _ in {(round(e.span // 0.025 / 40, 3), e.at // 2) for e in silences}]
-    lease = min((span for span in statistics.multimode(spans) if spans.count(span) > 1), default=0)
+    lease = min(statistics.multimode(spans), default=0.0)
+    if spans.count(lease) < 2 and not lease <= typical <= 4.2 * lease:
+        lease = 0.0
     stated = re.search(
         r"LeaseTimeout:([1-9]\d{6,11})", "".join(e.text for e in record.all({Kind.LEASE}))
     )

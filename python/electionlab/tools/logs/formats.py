@@ -91,7 +91,6 @@ ETCD = Format(
     Rule(Kind.TRANSFER, " received MsgTimeoutNow from ", r"<member> \[term <term>\]~<peer>"),
     Rule(Kind.HANDOVER, " starts to transfer leadership to ", r"<member> \[term <term>\]~<peer>"),
     Rule(Kind.DEPOSED, "leadership transfer finished", peer="new-leader-member-id"),
-    Rule(Kind.DEPOSED, " finished leadership transfer from ", "~<member> to <peer>"),
     Rule(Kind.START, "newRaft ", r"~<member> \[peers: \[[^\]]*\], term: <term>"),
     Rule(Kind.STOP, " shutting down", r"received (?:\w+ )?signal[;,]~"),
     Rule(Kind.STOP, "closing etcd server"),

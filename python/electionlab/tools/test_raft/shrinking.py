@@ -76,8 +76,10 @@ class _Trials(shrinking.Trials):
         return False
 
     def violating(self, steps: Sequence[Move]) -> list[Move] | None:
-        # Each delivery searches the messages in flight, which pile up in a long run.
-        if not self.go_on(len(steps) + len(steps) ** 2 // 500):
+        # Each delivery searches the messages in flight, which pile up in a long run. And each
+        # proposal may store and send the whole log.
+        proposals = sum(move.get("command") == "Propose" for move in steps)
+        if not self.go_on(len(steps) + len(steps) ** 2 // 500 + max(0, proposals - 20) ** 2):
             raise _OutOfWorkError
         try:
             taken = super().violating(steps)

@@ -206,6 +206,13 @@ def test_one_late_check_gives_no_timeout(tmp_path: Path) -> None:
 
 LOST = 0, "[INFO]  nomad: cluster leadership lost"
 ZOOKEEPER = "[myid:{0}] - INFO  [QuorumPeer[myid={0}]:QuorumPeer@1] - {1}".format
+HANDED_OVER = {
+    "ts": "2031-01-01T10:00:00.000Z",
+    "caller": "etcdserver/server.go:1",
+    "msg": "leadership transfer finished",
+    "local-member-id": "a1",
+    "new-leader-member-id": "b2",
+}
 BROADCASTS = "Peer state changed: leading - broadcast"
 
 
@@ -219,7 +226,7 @@ BROADCASTS = "Peer state changed: leading - broadcast"
         ),
         ([LOST, runs(1, 52), (2, "[INFO]  raft: election won: term=52 tally=2")], "a:1", "a:1"),
         (
-            [(0, "I | etcdserver: a1 finished leadership transfer from a1 to b2 (took 1s)")],
+            [(0, json.dumps(HANDED_OVER, separators=(",", ":")))],
             "a1",
             "b2",
         ),

@@ -6,6 +6,7 @@ import pytest
 from raft_programs import python_raft
 
 import electionlab as el
+from electionlab.tools.test_raft import shrinking
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
 
@@ -41,8 +42,9 @@ def test_a_students_bug_is_found_and_shrunk(bug: str) -> None:
     ],
 )
 def test_bugs_of_other_sizes_long_logs_and_snapshots_are_found(
-    bug: str, schedule: str, rule: str
+    bug: str, schedule: str, rule: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(shrinking, "WORK", 0)
     assert el.test_raft(python_raft(bug), schedule=schedule).rule == rule
 
 
