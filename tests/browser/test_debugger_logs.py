@@ -10,6 +10,7 @@ from playwright.sync_api import expect
 
 import electionlab as el
 from electionlab.debugger import Session
+from electionlab.tools.test_raft import EXAMPLE
 from tests.browser.pages import Watched
 from tests.browser.views import (
     command,
@@ -32,6 +33,17 @@ def session_with_logs() -> Session:
 
 def labels(session: Session) -> list[str]:
     return [entry.label for entry in session.cluster.logs[2]]
+
+
+@pytest.mark.needs("posix")
+def test_the_page_of_a_tested_raft_opens_on_the_accused_node(browser: Any, tmp_path: Path) -> None:
+    result = el.test_raft(EXAMPLE, schedule="voter-restarts")
+    result.to_html(tmp_path / "page.html")
+    with Watched(browser) as watched:
+        watched.page.goto((tmp_path / "page.html").as_uri())
+        expect(watched.page.get_by_label("node", exact=True)).to_have_value(str(result.node))
+        expect(watched.page.locator(".el-inspector")).to_contain_text("voted for node 5")
+        assert watched.errors == []
 
 
 def test_a_cell_shows_text_as_it_was_proposed(browser: Any) -> None:

@@ -86,6 +86,15 @@ def test_a_pause_excuses_only_the_paused() -> None:
     pause = {"t": 20.05, "kind": "fault", "until": 20.95, "effect": "pause"}
     assert broken(late, {**pause, "who": "b"}) == set()
     assert broken(late, {**pause, "who": "a"}) == {2}
+    late["b knows"]["runs_on"] = True
+    assert broken(late, {**pause, "who": "b"}) == {2}
+
+
+def test_a_thawed_server_excuses_only_the_keys_that_go_at_once() -> None:
+    late = {"b knows": {"t": 21, "believed_s": 20.9}}
+    freeze = {"t": 10, "kind": "fault", "until": 11, "who": None, "effect": "servers"}
+    assert broken(late, {**freeze, "revokes_s": 20.1}) == set()
+    assert broken(late, {**freeze, "revokes_s": 18}) == {2}
 
 
 def test_an_outage_excuses_nothing_that_was_overdue_before_it() -> None:

@@ -18,7 +18,7 @@ const contentOf = ({ message_kind: kind, fields }) =>
 class Inspector extends Pane {
     constructor(page) {
         super(page);
-        this.inspected = page.source.head?.inspected;
+        this.inspected = page.source.inspected;
         this.selected = this.inspected?.node ?? null;
         const group = (text) => ({ tabindex: 0, role: "group", "aria-label": text });
         this.fields = make("div", { class: "el-inspector", ...group("state of a node") });

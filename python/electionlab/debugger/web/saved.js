@@ -181,6 +181,7 @@ class SavedSource extends PageSource {
     async start() {
         const recording = new Recording(await unpacked(this.script).text());
         this.player = recording;
+        this.inspected = recording.head.inspected;
         this.whyReplay = this.script.dataset.replay || await this.goLive(recording);
         this.player.ask({ do: "seek", event: recording.head.opens_at ?? 0 });
     }

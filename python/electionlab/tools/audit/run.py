@@ -214,12 +214,14 @@ def _describe_change(case: Incident, verdict: Verdict) -> Change:
     timed = _failure_is_timed(case, verdict) and not case.loss and _shows_failure(case, verdict)
     last = case.loss or case.won
     lines = {
-        (e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, last) if e and e.line
+        (e.file, e.line): e for e in (last, *verdict.evidence, *split[:2], *barred) if e and e.line
     }
     sentences = [re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + "."]
     if verdict.cause in _OPEN_CAUSES:
-        more = _last_lines(record, max(case.since, last.at - took - 4 * case.timeout), case.elected)
-        lines = {(e.file, e.line): e for e in more} | lines
+        # If the old leader is not known, an earlier line may name it.
+        after = max(case.since, last.at - took - 4 * case.timeout) if case.old else last.at - 3600
+        more = _last_lines(record, after, case.elected)
+        lines |= {(e.file, e.line): e for e in more}
         sentences += _name_peers(record, [e for e in more if record.name(e.peer) not in sentence])
     return Change(
         at=utc(last.at),
