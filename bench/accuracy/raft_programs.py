@@ -69,7 +69,7 @@ def etcd_raft(variant: str = "", bug: str = "") -> list[str]:
 
 def behind_the_course(_: str) -> Path:
     """Returns a folder with etcd's library behind the course's interface, already built."""
-    folder = RAFT.parents[2] / "servers/course_layout"
+    folder = RAFT.parents[3] / "servers/course_layout"
     course.build(folder)
     return folder
 

@@ -203,10 +203,15 @@ class Service:
         """Writes with the latest leadership, even if that has ended and this copy waits again."""
         if leadership := self.leadership:
             value = f"{self.name} {leadership.token} {next(self._serials)}"
+            began_s = time.monotonic()
             try:
                 leadership.put(self.data_key, value.encode())
-            except Exception:
+            except Exception as error:
                 self.record("refused", value=value)
+                # The interface announces this error if no write gets through for a whole TTL.
+                is_due = time.monotonic() >= began_s + leadership.ttl_s
+                if is_due and type(error).__name__ == "UnavailableError":
+                    return
                 raise
             self.record("acknowledged", value=value)
 
