@@ -156,7 +156,9 @@ function raft(run) {
             const voters = votersFor(node) ?? [], needs = count(majorityOf(voters));
             const live = voters.filter((n) => run.live().includes(n));
             const near = live.filter((n) => !run.after.cuts.includes(`${node} ${n}`));
-            if (voters.length && near.length < majorityOf(voters)) {
+            // The standing line counts paused nodes as not running, and must not be contradicted.
+            const noneIsPaused = live.every((n) => run.after.nodes[n].role !== "paused");
+            if (voters.length && noneIsPaused && near.length < majorityOf(voters)) {
                 const why = live.length < majorityOf(voters)
                     ? `only ${run.share(live, voters)} ${are(live)} alive`
                     : `it reaches only ${run.share(near, voters)}`;

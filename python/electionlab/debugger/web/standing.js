@@ -89,8 +89,9 @@ class Standing {
             if (!this.reached(service, running).length) return `No node can reach the ${kind}.`;
             const next = leader || values?.find(({ items }) => items)?.items[0]?.node;
             if (!next) return `The ${kind} names no leader.`;
-            const why = running.includes(next) && !this.reached(service, [next]).length
-                ? "is cut off" : this.absence(next);
+            const why = !running.includes(next) ? this.absence(next)
+                : this.reached(service, [next]).length ? "needs a confirmation before it leads"
+                    : "is cut off";
             return leader ? `The ${kind} names node ${about.name(next)}, which ${why}.`
                 : `${this.named([next])} is first in the queue, but it ${why}.`;
         }
