@@ -358,6 +358,7 @@ setup_servers() {
     setup_etcd
     setup_go
     setup_zookeeper
+    once servers pip_install gunicorn hatchling
 }
 
 # --- The package ----------------------------------------------------------------------------------

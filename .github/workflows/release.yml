@@ -42,14 +42,14 @@ jobs:
           path: wheelhouse/*.whl
 
   windows:
-    name: Source archive, and wheels for Windows with MinGW
+    name: Source archive, the client's wheel, and wheels for Windows with MinGW
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-      - run: bash dev/release.sh source windows
+      - run: bash dev/release.sh source client windows
       - uses: actions/upload-artifact@v6
         with:
           name: source-and-windows
