@@ -196,7 +196,7 @@ def write_jupyterlite(browser: Any) -> None:
         open_notebook(page, lite.address_of(site, f"{lite.TOUR}.ipynb"))
         lite.replace_the_leader(page)
         page.mouse.move(0, 0)
-        page.locator(".jp-Notebook h2").first.evaluate("heading => heading.scrollIntoView()")
+        page.locator(".jp-CodeCell").first.evaluate("cell => cell.scrollIntoView()")
         page.screenshot(path=DOCS / "jupyterlite.png")
 
 
