@@ -253,6 +253,12 @@ FaultBudget FaultBudget::from_value(const Value& value, NodeId actors, const Nod
         invalid("faults.cut_from_start", "true",
                 "needs a partition_family, because it uses the first partition in it");
     }
+    if (const bool any = budget.lost_disks == unlimited;
+        budget.crashes < (any ? 1 : budget.lost_disks)) {
+        invalid("faults.lost_disks", any ? "'unlimited'" : std::to_string(budget.lost_disks),
+                "must not exceed crashes=" + std::to_string(budget.crashes) +
+                    ", because only a crashed node can lose its disk");
+    }
     if (budget.duplicates == unlimited) {
         invalid("faults.duplicates", "'unlimited'",
                 "must be a number; for unlimited copies use network='duplicating'");

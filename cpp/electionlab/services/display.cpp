@@ -156,14 +156,18 @@ Display display_with_workload(const Display* election) {
         all.ballot_base = election->ballot_base;
     }
     // The Kubernetes API server has a WriteReply too, whose answer is called `written`.
-    const auto answer = [](const ShownField& m, const Value&) {
+    static constexpr auto answer = [](const ShownField& m, const Value&) {
         return m["accepted"] || m["written"] ? MessageLabel{yes, "ok"}
                                              : MessageLabel{no, "refused"};
+    };
+    // A write that the resource accepts may be stale, so its reply must not look like success.
+    const auto write_reply = [](const ShownField& m, const Value& options) {
+        return m["accepted"] ? MessageLabel{ack, "stored"} : answer(m, options);
     };
     all.labels.insert(all.labels.begin(), {{"TakeOver", ask, "take over, token {token}"},
                                            {.kind = "TakeOverReply", .compute = answer},
                                            {"Write", entries, "write token {token}"},
-                                           {.kind = "WriteReply", .compute = answer}});
+                                           {.kind = "WriteReply", .compute = write_reply}});
     all.compute = [election](ShownNode& node) {
         const ShownField outer = node.state, resource = outer["disk.resource"];
         if (outer["kind"].text() == "resource") {

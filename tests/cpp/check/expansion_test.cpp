@@ -20,10 +20,13 @@ namespace {
 // Returns a request with a random selection of faults, bounds and network model.
 Value random_check_request(Dice& dice, bool knows_stale) {
     Value::Dict faults, bounds{{"epoch", 2}};
-    for (const char* fault : {"crashes", "restarts", "reboots", "lost_disks", "losses",
-                              "duplicates", "pauses", "partitions"}) {
+    for (const char* fault :
+         {"crashes", "restarts", "reboots", "losses", "duplicates", "pauses", "partitions"}) {
         if (dice.one_in(3)) {
             faults.emplace_back(fault, dice.up_to(2));
+            if (std::string_view(fault) == "crashes" && dice.one_in(2)) {
+                faults.emplace_back("lost_disks", Value(faults.back().second));
+            }
         }
     }
     if (dice.one_in(3)) {

@@ -122,10 +122,13 @@ struct Random {
 
 Value::Dict random_request(Dice& dice) {
     Value::Dict faults;
-    for (const char* fault : {"crashes", "restarts", "reboots", "lost_disks", "losses",
-                              "duplicates", "pauses", "partitions"}) {
+    for (const char* fault :
+         {"crashes", "restarts", "reboots", "losses", "duplicates", "pauses", "partitions"}) {
         if (dice.one_in(5)) {
             faults.emplace_back(fault, dice.one_in(4) ? 0 : 1);
+            if (std::string_view(fault) == "crashes" && dice.one_in(2)) {
+                faults.emplace_back("lost_disks", Value(faults.back().second));
+            }
         }
     }
     Value::Dict bounds{{"states", 1500}, {"epoch", dice.up_to(2)}};

@@ -402,6 +402,8 @@ def test_a_nondeterministic_handler_is_reported() -> None:
             {"faults": el.checker.Budget(crashes=-1)},
             "faults.crashes=-1: must be a whole number from 0",
         ),
+        ({"faults": el.checker.Budget(lost_disks=2, crashes=1)}, "lost_disks=2.*crashes=1"),
+        ({"faults": el.checker.Budget(lost_disks="unlimited")}, "lost_disks=.*crashes=0"),
         ({"faults": el.checker.Budget(losses="many")}, "faults.losses='many'"),
         ({"faults": el.checker.Budget(duplicates="unlimited")}, "network='duplicating'"),
         (

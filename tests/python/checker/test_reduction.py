@@ -27,6 +27,8 @@ def random_check(seed: int) -> dict[str, Any]:
     dice = random.Random(seed)
     nodes = dice.choice([2, 3])
     faults: dict[str, Any] = dict.fromkeys(dice.sample(FAULTS, dice.randint(0, 2)), 1)
+    if "lost_disks" in faults:
+        faults["crashes"] = 1
     asked: dict[str, Any] = {
         "faults": el.checker.Budget(**faults),
         "bounds": el.checker.Bounds(epoch=2, elections=dice.randint(1, 2), copies=1, states=5000),

@@ -190,3 +190,14 @@ def test_a_python_protocol_declares_labels_and_values() -> None:
 def test_a_wrong_declaration_is_refused(attributes: dict[str, Any], error: str) -> None:
     with pytest.raises(ValueError, match=error):
         type("Wrong", (Asker,), attributes)(3)
+
+
+def test_the_reply_to_a_stale_write_does_not_look_like_success() -> None:
+    resource = el.Resource(fencing="none", keeps_working=True)
+    cluster = el.Cluster(el.Lease(2), resource=resource, initial_leader=1, seed=1)
+    cluster.at(100, el.actions.cut(1, "lease manager"))
+    cluster.run_for(5000)
+    assert cluster.resource["stale"]
+    trace = cluster.trace
+    replies = [i for i, row in enumerate(trace) if row.message_kind == "WriteReply"]
+    assert {trace.message_label(i).sign for i in replies} == {"ack"}

@@ -182,7 +182,7 @@ class RunAnimation {
             .filter((x) => x.at >= from && x.at <= t && test(x.sign)).map((x) => x.from));
         const beats = [...new Set(this.beats[n].filter((at) => at >= since && at <= t))];
         if (role === "leader" && (this.about.quorum || configuration) && beats.length >= 3 &&
-            this.heard.some((all) => all.some(({ sign }) => sign === "ack"))) {
+            this.heard.some((all) => all.some((x) => x.sign === "ack" && voters.includes(x.from)))) {
             const behind = heard(beats.at(-3), (sign) => sign !== "no").add(n);
             return { voters: voters.length, yes: voters.filter((k) => behind.has(k)).length, no: 0,
                 needed: majorityOf(voters), isHeard: true };
