@@ -646,6 +646,22 @@ def test_a_loss_cancels_only_the_async_block(server: Server, new: Contenders) ->
 
 
 @etcd_only
+def test_a_block_that_swallows_cancellations_is_cancelled_again(
+    server: Server, new: Contenders
+) -> None:
+    async def main() -> None:
+        async with new(server, ttl_s=10) as election, election.lead():
+            server.delete(*server.keys(new.path))
+            for _ in range(3):
+                with pytest.raises(asyncio.CancelledError):
+                    await asyncio.sleep(DEADLINE_S)
+            await asyncio.Event().wait()
+        assert sys.version_info < (3, 11) or not asyncio.current_task().cancelling()
+
+    asyncio.run(main())
+
+
+@etcd_only
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="it does not count cancellations")
 def test_a_loss_does_not_hide_another_cancellation(server: Server, new: Contenders) -> None:
     async def main() -> None:
@@ -1037,8 +1053,11 @@ def test_the_command_passes_the_token_signals_and_the_exit_code(
             wait_until(lambda: server.keys(new.path)[1:], "it waits")
             waiter.terminate()
             assert (waiter.stdout.read(), waiter.wait()) == ("", 128 + signal.SIGTERM)
+        [watchdog] = [each for each in psutil.Process(first.pid).children() if each.name() != "sh"]
+        watchdog.send_signal(signal.SIGUSR1)
         first.send_signal(signal.SIGUSR1)
         assert first.stdout.readline() == "USR1\n"
+        assert is_running(watchdog.pid)
         first.terminate()
         assert first.wait(DEADLINE_S) == 7
     assert server.keys(new.path) == []
@@ -1064,6 +1083,27 @@ def test_no_process_of_the_program_outlives_the_leadership(
         wait_until(lambda: not is_running(grandchild), "the grandchild has ended")
         command.send_signal(signal.SIGCONT)
         assert command.wait(DEADLINE_S) == {"killed": -9, "exit": 128 + 9}.get(end, 124)
+
+
+@etcd_only
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+def test_a_process_group_that_the_program_makes_ends_with_it(
+    server: Server, new: Contenders, number: int
+) -> None:
+    with leading(server, new, "timeout 600 sh -c 'echo $$; exec sleep 600'; :") as command:
+        job = int(command.stdout.readline())
+        command.send_signal(number)
+        wait_until(lambda: not is_running(job), "the job has ended")
+
+
+@etcd_only
+def test_the_command_needs_no_input_and_dies_of_sigint_as_a_shell_expects(
+    server: Server, new: Contenders
+) -> None:
+    command = ["sh", "-c", 'exec "$@" <&-', "sh", sys.executable, "-m", "electionlab.client"]
+    command += lead_arguments(server, new, "sleep 0.5; exit 130")
+    assert subprocess.call(command, timeout=DEADLINE_S) == -signal.SIGINT
+    assert server.keys(new.path) == []
 
 
 def test_a_program_gets_sigterm_and_sigkill_while_no_server_answers(new: Contenders) -> None:

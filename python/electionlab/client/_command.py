@@ -99,7 +99,16 @@ def main(arguments: Sequence[str] | None = None, prog: str | None = None) -> int
     if shutil.which(program[0]) is None:
         log.error("%s: no such executable program", program[0])
         return NOT_EXECUTABLE if os.path.exists(program[0]) else NOT_FOUND
-    return _Supervisor(election).run(program, once=once)
+    # If a standard stream is closed, no pipe or socket may get its number.
+    while (descriptor := os.open(os.devnull, os.O_RDWR)) <= 2:
+        pass
+    os.close(descriptor)
+    code = _Supervisor(election).run(program, once=once)
+    if code == 128 + signal.SIGINT:
+        # A shell ends its loop after Ctrl-C only if the command has died of the signal.
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
+        signal.raise_signal(signal.SIGINT)
+    return code
 
 
 @contextlib.contextmanager
@@ -111,7 +120,14 @@ def _watchdog_pipe() -> Iterator[int]:
     command = [sys.executable, "-I", "-S", "-", str(theirs), str(clock)]
     with (
         open(_watchdog.__file__, "rb") as script,
-        subprocess.Popen(command, stdin=script, pass_fds=[theirs], start_new_session=True),
+        subprocess.Popen(
+            command,
+            stdin=script,
+            pass_fds=[theirs],
+            start_new_session=True,
+            # A service manager sends its signals to all processes.
+            preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals()),
+        ),
     ):
         os.close(theirs)
         try:
@@ -200,8 +216,10 @@ class _Supervisor:
             # After any other loss, the next leader may be at work already.
             has_time = leadership.reason in (None, "expired")
             kill_at_s = min(now_s(), leadership._until_s) + (grace_s if has_time else 0.02)
-            if not _end_group(child, signal.SIGTERM, kill_at_s):
-                _end_group(child, signal.SIGKILL, now_s() + grace_s)
+            if not _end_session(child, signal.SIGTERM, kill_at_s):
+                _end_session(child, signal.SIGKILL, now_s() + grace_s)
+            if child.poll() is None:
+                log.error("process %d could not be stopped; is it another user's?", child.pid)
             with contextlib.suppress(BrokenPipeError):
                 tell_watchdog(0)
 
@@ -214,18 +232,11 @@ class _Supervisor:
                 (os.killpg if to_group else os.kill)(child.pid, number)
 
 
-def _end_group(child: subprocess.Popen[bytes], number: int, until_s: float) -> bool:
-    """Sends a signal to the child's process group, and returns whether it is empty in time."""
-    try:
-        os.killpg(child.pid, number)
-        while now_s() < until_s:
-            time.sleep(0.002)
-            child.poll()
-            os.killpg(child.pid, 0)
-    except ProcessLookupError:
-        return True
-    except PermissionError:
-        # macOS also reports this for a group that holds only zombies.
-        if child.poll() is None:
-            log.error("process %d belongs to another user, and cannot be stopped", child.pid)
-    return False
+def _end_session(child: subprocess.Popen[bytes], number: int, until_s: float) -> bool:
+    """Sends a signal to the child's session, and returns whether it is empty in time."""
+    exists = _watchdog.signal_session(child.pid, number)
+    while exists and now_s() < until_s:
+        time.sleep(0.002)
+        child.poll()
+        exists = _watchdog.signal_session(child.pid, 0)
+    return not exists

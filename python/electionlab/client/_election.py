@@ -462,30 +462,41 @@ def _cancelling_at_loss(leadership: Leadership) -> Iterator[None]:
     assert task is not None
     # Python 3.10 does not count cancellations, so it takes two at the same time for one.
     count = getattr(task, "cancelling", lambda: 0)
-    before, is_inside, is_cancelled = count(), True, False
+    before, is_inside, cancels = count(), True, 0
     timer: asyncio.Handle
 
     def check() -> None:
-        nonlocal timer, is_cancelled
-        timer.cancel()
-        if is_inside and not is_cancelled:
+        nonlocal timer
+        if is_inside and not cancels:
+            timer.cancel()
             if leadership.lost.is_set():
-                is_cancelled = task.cancel()
+                # After a resignation the key is kept, so the cleanup may use the whole lease.
+                end_s = math.inf if leadership.reason == "resigned" else now_s()
+                grace_s = leadership.ttl_s * SAFETY_MARGIN / 2
+                cancel(again_in_s=min(end_s, leadership._until_s) + grace_s - now_s())
             else:
                 timer = loop.call_later(min(SLICE_S, leadership.remaining_s), check)
+
+    # A cancellation can be swallowed, for example by `asyncio.wait_for` before Python 3.12.
+    def cancel(again_in_s: float = 0.001) -> None:
+        nonlocal timer, cancels
+        if task.cancel():
+            cancels += 1
+            timer = loop.call_later(again_in_s, cancel)
 
     timer = loop.call_soon(check)
     try:
         with leadership._ended.calling(lambda: loop.call_soon_threadsafe(check)):
             yield
     except asyncio.CancelledError:
-        if not is_cancelled or count() > before + 1:
+        if not cancels or count() > before + cancels:
             raise
     finally:
         is_inside = False
         timer.cancel()
-        if is_cancelled and sys.version_info >= (3, 11):
-            task.uncancel()
+        if sys.version_info >= (3, 11):
+            for _ in range(cancels):
+                task.uncancel()
 
 
 class _Worker:

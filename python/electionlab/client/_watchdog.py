@@ -16,6 +16,24 @@ import time
 MESSAGE = struct.Struct("qd")
 
 
+def signal_session(leader: int, number: int) -> bool:
+    """Signals a process group, and on Linux all others of its session. Returns whether one exists.
+
+    Programs such as ``timeout`` start groups of their own.
+    """
+    groups, exists = {leader}, False
+    for name in os.listdir("/proc") if os.path.isdir("/proc") else ():
+        with contextlib.suppress(ValueError, OSError):
+            if os.getsid(int(name)) == leader:
+                groups.add(os.getpgid(int(name)))
+    for group in groups:
+        with contextlib.suppress(ProcessLookupError):
+            with contextlib.suppress(PermissionError):
+                os.killpg(group, number)
+            exists = True
+    return exists
+
+
 def watch(pipe: int, clock: int) -> None:
     """Kills the group of the last message at its deadline, or when the pipe is closed."""
     group, deadline_s = 0, math.inf
@@ -29,11 +47,8 @@ def watch(pipe: int, clock: int) -> None:
         elif left_s <= 0:
             break
     if group:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(group, signal.SIGKILL)
+        signal_session(group, signal.SIGKILL)
 
 
 if __name__ == "__main__":
-    # A service manager sends this to all processes, and the program may still need time to stop.
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
     watch(*map(int, sys.argv[1:]))
