@@ -42,7 +42,7 @@ class Observed:
         months = self.hours / HOURS_PER_MONTH
         # Allow two standard deviations of a Poisson count, and the rule of three near zero.
         noise = 2 * math.sqrt(self.changes)
-        if self.changes - noise > FACTOR * predicted.high * months:
+        if self.exceeds(FACTOR * predicted.high):
             return "more"
         if FACTOR * (self.changes + noise + 3) < predicted.low * months:
             return "fewer"

@@ -43,6 +43,7 @@ class _Page:
             text = read_text(given, MAX_BYTES).decode(errors="replace")
         else:
             raise ValueError(f"{given!r} must be a path or the text of a /metrics page")
+        text = text.replace("etcd_wal_fsync_durations_seconds", _FSYNC_METRIC)  # as in etcd 2
         matches = (_SAMPLE.match(line.strip()) for line in text.split("\n"))
         self._samples = [m.groups("") for m in matches if m and 0 <= _parse_number(m[3]) < 1e13]
         if not self._samples:
@@ -176,8 +177,8 @@ def _fsync_buckets(pages: list[_Page]) -> dict[float, float]:
         own = page.series(f"{_FSYNC_METRIC}_bucket", "le")
         if not dict(own).get("+Inf"):
             raise ValueError(
-                f"{page.name} has no complete histogram {_FSYNC_METRIC}; "
-                "pass an etcd member's whole page, or give the fsync times yourself"
+                f"{page.name} has no complete histogram {_FSYNC_METRIC}, up to the bucket "
+                'le="+Inf"; pass an etcd member\'s whole page, or give the fsync times yourself'
             )
         for limit, count in own:
             buckets[1000 * _parse_number(limit)] += count

@@ -183,11 +183,18 @@ class Advice:
 
     @property
     def _is_refuted(self) -> bool:
-        """Whether a cause is missing from the table, or its best setting has failed in practice."""
-        if not (self.observed and self.observed.exceeds(self.tolerated_per_month)):
+        """Whether the count contradicts the table, or its best setting has failed in practice."""
+        row, observed = self.running, self.observed
+        if (
+            row
+            and observed
+            and self.current
+            and observed.compare(row.needless_per_month) == "fewer"
+        ):
+            return True
+        if not (observed and observed.exceeds(self.tolerated_per_month)):
             return False
         # Without the row of the running setting, nothing shows that the table explains the count.
-        row = self.running
         return (
             not row or self.unexplained or row.needless_per_month.high <= self.tolerated_per_month
         )
@@ -213,7 +220,7 @@ class Advice:
                     "fsyncs and round trips (curl MEMBER:2379/metrics | electionlab advise etcd -)"
                 )
             return (
-                "No setting is recommended, because the table does not explain the changes that "
+                "No setting is recommended, because the table does not explain the count that "
                 f"you observe. Measure {steps}, and the pauses of the processes (--pause). If "
                 "restarts caused some changes, count only the others in --observed."
             )

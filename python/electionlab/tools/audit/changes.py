@@ -34,6 +34,7 @@ class Evidence:
         line: The line's number in the file, counted from 1.
         text: The line itself.
         message: The line's message without its timestamp and other boilerplate.
+        coarse: Whether the line gives only whole seconds, so that the fraction of `at` is a guess.
     """
 
     at: datetime.datetime
@@ -42,11 +43,17 @@ class Evidence:
     line: int
     text: str
     message: str
+    coarse: bool = False
+
+    @property
+    def time(self) -> str:
+        """The time of day, as precisely as the line gives it."""
+        return iso(self.at)[11 : 19 if self.coarse else -1]
 
     def __str__(self) -> str:
         file = os.path.basename(self.file)
         who = "" if self.member in file else f"{self.member} "
-        return f"    {iso(self.at)[11:-1]} {who}{file}:{self.line}  {self.message}"
+        return f"    {self.time} {who}{file}:{self.line}  {self.message}"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,6 +88,12 @@ class Change:
     all_down: bool = False
 
     @property
+    def time(self) -> str:
+        """`at` as text, as precisely as its line gives it."""
+        coarse = any(line.coarse and line.at == self.at for line in self.evidence)
+        return f"{iso(self.at)[:19]}Z" if coarse else iso(self.at)
+
+    @property
     def outage(self) -> str:
         """The time without a leader as text, such as "about 1.2 s" or "an unknown time"."""
         if self.without_leader_ms is None:
@@ -110,7 +123,7 @@ class Change:
         )
 
     def __str__(self) -> str:
-        head = f"{iso(self.at)}  {self.cause.upper()}  {self.title}"
+        head = f"{self.time}  {self.cause.upper()}  {self.title}"
         return "\n".join([head, *paragraph(self.sentence, "  "), *map(str, self.evidence)])
 
 

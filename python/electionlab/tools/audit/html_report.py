@@ -6,7 +6,7 @@ import base64
 from collections.abc import Iterable, Mapping, Sequence
 from html import escape
 
-from electionlab.tools.audit.changes import Change, Evidence, iso
+from electionlab.tools.audit.changes import Change, Evidence
 from electionlab.tools.audit.lease_losses import LeaseLoss
 
 _STYLE = """
@@ -51,7 +51,7 @@ def report_of(
                 f"{x.when} {x.cause}: {x.title}. {x.etcd_sentence}"
                 for x in leases[:_MAX_IN_SUMMARY]
             ),
-            _bullet_list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_IN_SUMMARY]),
+            _bullet_list(f"{c.time} {c.cause}: {c.sentence}" for c in changes[:_MAX_IN_SUMMARY]),
             "<p>The other changes follow below.</p>" if len(changes) > _MAX_IN_SUMMARY else "",
             *(f'<p class="note">{escape(note)}</p>' for note in notes),
             _evidence_table(last_lines) if last_lines else "",
@@ -79,7 +79,7 @@ def _bullet_list(texts: Iterable[str]) -> str:
 
 def _change_section(change: Change) -> str:
     return (
-        f'<section><h3>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
+        f'<section><h3>{change.time} <span class="cause {change.cause}">{change.cause}</span> '
         f"{escape(change.title.replace(' -> ', ' → '))}</h3>\n"
         f"<p>{escape(change.sentence)}</p>\n{_evidence_table(change.evidence)}</section>"
     )
@@ -95,8 +95,7 @@ def _lease_section(loss: LeaseLoss) -> str:
 
 def _evidence_table(evidence: Sequence[Evidence], timed: bool = True) -> str:
     rows = "".join(
-        f"<tr><td>{iso(line.at)[11:-1] if timed else ''}"
-        f"<td>{escape(line.member)}<td>{escape(line.message)}"
+        f"<tr><td>{line.time if timed else ''}<td>{escape(line.member)}<td>{escape(line.message)}"
         for line in evidence
     )
     lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in evidence)

@@ -21,7 +21,6 @@ from electionlab.tools.audit.changes import (
     Evidence,
     Leaderless,
     Member,
-    iso,
     paragraph,
 )
 from electionlab.tools.audit.files import LogFile, how_much_was_read
@@ -267,6 +266,6 @@ class Audit:
         times, steps = trace.columns["time_ns"], trace.columns["step"]
         for change in self.changes:
             row = times.searchsorted((change.at.timestamp() - trace.system["began"]) * 1e9 + 1e4)
-            label = f"Term {change.term}" if change.term else iso(change.at)
+            label = f"Term {change.term}" if change.term else change.time
             captions[f"{label}: {change.sentence}"] = int(steps[row - 1])
         trace.to_html(path, bookmarks=captions)

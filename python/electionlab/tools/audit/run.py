@@ -221,6 +221,8 @@ def _describe_change(case: Incident, verdict: Verdict) -> Change:
         # If the old leader is not known, an earlier line may name it.
         after = max(case.since, last.at - took - 4 * case.timeout) if case.old else last.at - 3600
         more = _last_lines(record, after, case.elected)
+        if not case.new:
+            more += _last_lines(record, case.elected, min(case.until, last.at + 4 * case.timeout))
         lines |= {(e.file, e.line): e for e in more}
         sentences += _name_peers(record, [e for e in more if record.name(e.peer) not in sentence])
     return Change(
@@ -286,6 +288,7 @@ def _quote_event(record: ClusterLog, event: LogEvent) -> Evidence:
         event.line,
         shown(event.text, 8000),
         record.short_text(event),
+        event.coarse,
     )
 
 

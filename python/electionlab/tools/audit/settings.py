@@ -103,6 +103,8 @@ def _infer_hashicorp_settings(record: ClusterLog, given: float | None) -> Settin
             if not timeout.peer and (began := log.last({Kind.FOLLOWER}, before=timeout.at)):
                 waits.append(timeout.at - began.at)
     typical = statistics.median_low(waits) if len(waits) > 1 else 0.0
+    if typical < 2 and any(event.coarse for event in record.all({Kind.RETRY, Kind.TIMEOUT})):
+        typical = 0.0  # Whole seconds cannot tell short timeouts apart.
     # Estimate the lease timeout, which is how long a leader waits for answers from a majority. When
     # a follower has been silent for longer than this timeout, the leader logs the length of the
     # silence. The logged lengths are therefore just above the timeout.

@@ -214,7 +214,7 @@ HASHICORP = Format(
     Rule(
         Kind.HIGHER,
         "has newer term, stopping replication",
-        r"(?:(?P<peer>\{[^{}]*\}) )?~",
+        r"(?:peer (?P<peer>\{[^{}]*\}|[^ ]+) )?~",
         peer="peer",
     ),
     Rule(Kind.LINK, "ailed to heartbeat to", "~" + _PEER_AND_ERROR, peer="peer", detail="error"),

@@ -48,6 +48,8 @@ _PERSISTENCE_RULES = (
     "no_committed_entry_lost",
 )  # fmt: skip
 _FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
+#: The beginnings of the kinds that the judge knows, including the replies.
+_KNOWN_KINDS = ("RequestVote", "PreVote", *_FROM_LEADER)
 _REPLY_KINDS = {kind: kind + "Reply" for kind in ("RequestVote", *_FROM_LEADER)}
 _Body = dict[str, Any]
 
@@ -240,6 +242,8 @@ class Judge(Replay):
             self._learn_first_log(max([answer.get("commit_index", 0), *applied]))
         sends = answer.get("send", ())
         if op == "message":
+            if self._follows_logs:
+                self._notice_unread_entries(n, request["message"], answer)
             sends = self._handle_message(n, request["from"], request["message"], sends, term)
         if sends:
             self._judge_sends(n, sends, answer)
@@ -506,10 +510,24 @@ class Judge(Replay):
                 raise BrokenRuleError("message_matches_state", description)
             if self._follows_logs:
                 self._compare_with_leader_log(n, body)
-        elif not kind.startswith(("RequestVote", "PreVote", *_FROM_LEADER)):
+        elif not kind.startswith(_KNOWN_KINDS):
             self._saw_unknown_kind = True
 
     # --- logs ---
+
+    def _notice_unread_entries(self, n: _Node, body: _Body, answer: _Body) -> None:
+        """Stops following the logs if a message may have changed one in a way that is not known."""
+        kind, log = body["kind"], n.server.log
+        if kind == "AppendEntries":
+            if "entries" not in body and any(type(v) is list and v for v in body.values()):
+                self._stop_following_logs("AppendEntries has a list, but no field named entries")
+        elif not kind.startswith(_KNOWN_KINDS) and answer["role"] != "leader":
+            # A node that already follows the term's leader has nothing to store but entries.
+            stores_entries = n.followed == answer["term"] and "store" in answer
+            skips = answer.get("commit_index", 0) > n.server.commit and not answer.get("apply")
+            if stores_entries or skips or answer.get("last_log_index", 0) > log.last:
+                self._saw_snapshot = True  # It may be one.
+                self._stop_following_logs(f"a node is changed by {kind}, which is an unknown kind")
 
     def _compare_with_leader_log(self, n: _Node, body: _Body) -> None:
         """Compares a leader's message with the log that it had in the message's term."""

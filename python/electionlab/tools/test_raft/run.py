@@ -232,6 +232,8 @@ class _Test:
         self._runs: dict[str, int] = {}
         self._missed_situations: dict[str, Counter[str]] = {}
         self._totals: Counter[str] = Counter()
+        #: The snapshots that were delivered, for each schedule that had any.
+        self._snapshots: Counter[str] = Counter()
         self._unchecked_rules: dict[str, list[str]] = {}
         self._notes: list[str] = []
         self._warnings: dict[str, str] = {}
@@ -313,6 +315,16 @@ class _Test:
         if 2 * (missed := sum(map(Counter.total, self._missed_situations.values()))) > total:
             rest = "it" if total == 1 else f"{missed:,} of them"
             return _unknown_verdict(f"{sentence}, but {rest} missed the situation")
+        for name, reasons in self._missed_situations.items():
+            # A random walk has no situation of its own, and may elect nobody by chance.
+            if name in safety.SCHEDULES and "walk" not in name and reasons.total() == planned[name]:
+                why = next(iter(reasons))
+                return _unknown_verdict(f"{sentence}, but {name} was not tested, because {why}")
+        if "late-snapshot" in planned and self._snapshots and not self._snapshots["late-snapshot"]:
+            return _unknown_verdict(
+                f"{sentence}, but the program's snapshots are too rare to be tested; take one at "
+                "least every ten entries"
+            )
         if (
             self.findings.keys() & {"majority_elects", "majority_commits"}
             and not (self._totals["elections" if self.election_only else "commits"])
@@ -380,13 +392,14 @@ class _Test:
             self._warnings.setdefault(name, outcome.warning)
         history, faults = outcome.cluster.history, outcome.cluster.fault_report
         steps = [step for step in history.steps() if not step.is_idle]
+        kinds = [step.request.get("message", {}).get("kind") for step in steps]
+        snapshots = kinds.count("InstallSnapshot")
+        self._snapshots += Counter({name: snapshots})
         self._totals.update(
             requests=history.length,
             elections=len({s.answer["term"] for s in steps if s.answer["role"] == "leader"}),
             commits=len({entry["index"] for s in steps for entry in s.answer.get("apply", ())}),
-            snapshots=sum(
-                s.request.get("message", {}).get("kind") == "InstallSnapshot" for s in steps
-            ),
+            snapshots=snapshots,
             restarts=_count_restarts(steps),
             lost_messages=faults["messages_lost"] + faults["messages_cut"],
             duplicated_messages=faults["messages_duplicated"],

@@ -266,7 +266,10 @@ class Script:
         """Makes a leader step down: by a reply with a newer term if possible, or by a restart."""
         newest = max(others, key=self.term)
         is_newest = self.role(node) == "leader" and self.term(newest) <= self.term(node)
-        if is_newest and not self.may_restart:
+        if is_newest and self.may_restart:
+            self.restart(node)
+        # Some programs store their role, and still lead after a restart.
+        if is_newest and self.role(node) == "leader":
             self.hold(self.time_out(newest))
         if self.role(node) == "leader" and self.term(newest) > self.term(node):
             # The leader hears only the reply, so its log stays as it is.

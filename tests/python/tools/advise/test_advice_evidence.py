@@ -179,7 +179,7 @@ def test_the_observed_rate_comes_from_the_member_with_the_longest_uptime() -> No
     [
         (68, 166, 520, "agrees"), (68, 166, 1, "more"), (0, 166, 520, "fewer"),
         (0, 1, 520, "unknown"), (1, 166, 0, "unknown"), (68, None, 520, "unknown"),
-        (0, 2000, 0.01, "agrees"),
+        (0, 2000, 0.01, "agrees"), (3, 720, 0.001, "more"),
     ],
 )  # fmt: skip
 def test_a_count_is_compared_within_its_noise(
@@ -198,6 +198,12 @@ def test_unexplained_changes_rule_out_any_recommendation() -> None:
         assert [row["setting"]["raft_multiplier"] for row in result["rows"]] == [1, 4, 5]
         assert (result["recommended"] or {}).get("setting") == setting
         assert done.exit_code == (0 if setting else 1)
+
+
+@pytest.mark.slow
+def test_a_quiet_month_refutes_a_table_with_thousands_of_changes() -> None:
+    line = "etcd --fsync p50=10ms,p99=200ms --setting 1000/10000 --current 100/1000"
+    assert [command(line + more).exit_code for more in ("", " --observed 0")] == [0, 1]
 
 
 @pytest.mark.slow

@@ -297,3 +297,12 @@ def test_a_pre_vote_after_a_restart_is_not_the_first_election(term: int, tmp_pat
     ]
     audit = audit_of(log(*enumerate(f"I | raft: {line}" for line in lines)), tmp_path)
     assert bool(audit.changes or audit.doubt) == (term == 2)
+
+
+def test_whole_seconds_give_neither_milliseconds_nor_a_short_timeout(tmp_path: Path) -> None:
+    lines = campaign(4, "timeout")["log"][2:]
+    (tmp_path / "log").write_text("\n".join(re.sub(r"\.\d{3}Z", "Z", line) for line in lines))
+    result = el.audit(tmp_path / "log")
+    assert not re.search(r"10:00:\d\d\.|inferred", str(result))
+    # Without a successor, the lines after the loss are quoted too.
+    assert any("restarting election" in line.text for line in result.changes[0].evidence)

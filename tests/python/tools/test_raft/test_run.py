@@ -125,6 +125,25 @@ def test_each_rule_is_listed_with_its_worst_harm(
     assert Path(found["html"]).exists()
 
 
+@pytest.mark.parametrize(
+    ("name", "changes", "code"),
+    [
+        ("vote-kept-in-new-term", [], 1),
+        ("", [("len(self.votes) >=", "len(self.peers) < 6 and len(self.votes) >=")], 3),
+        ("snapshot-drops-log", [("// 3 * 3", "// 50 * 50")], 3),
+        ("snapshots", [("InstallSnapshot", "Snap"), ("on_install_snapshot", "on_snap")], 3),
+        ("", [("entries=", "ents="), ("message.entries", "message.ents")], 3),
+    ],
+    ids=["mild bug", "seven nodes", "rare snapshots", "other kind", "other field"],
+)
+def test_what_could_not_be_tested_is_neither_passed_nor_accused(
+    name: str, changes: list[tuple[str, str]], code: int
+) -> None:
+    result = el.test_raft([sys.executable, changed_raft(*changes), name], runs=1)
+    assert (result.exit_code, result.complete) == (code, False), str(result)
+    assert result.harm != "unsafe"
+
+
 def test_a_run_goes_on_after_a_harmless_violation() -> None:
     # It also forgets its second vote, which only the rest of the same run shows.
     forgets = (
