@@ -129,6 +129,7 @@ def test_partial_logs_get_the_right_cause_or_none(stored: Path, name: str) -> No
         ("hashicorp-103", "tail", 6),  # the old leader's log ends before its election
         ("hashicorp-201", "several", 6),  # the cluster's first starts look like an outage of all
         ("etcd-202", "period", 7),  # logs in whole seconds end while the network is slow
+        ("hashicorp-300", "middle", 3),  # only the old leader's log names the successor
     ],
 )
 def test_nothing_is_concluded_from_lines_that_were_cut(

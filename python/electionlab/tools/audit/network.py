@@ -119,8 +119,10 @@ def _evidence_of_stall(case: Incident, member: str) -> LogEvent | None:
     if min(woke.at if woke else case.elected, case.elected) > deadline:
         if woke and woke.at < case.elected + 3 * timeout:
             return woke
-        # Silence counts only up to an election, because without one the log may just lack lines.
-        quiet = case.new and case.form is HASHICORP and log.events[-1].at > case.left
+        # Silence counts only up to the winner's own line, or else the logs may just lack lines.
+        quiet = (
+            case.won.kind == Kind.WON and case.form is HASHICORP and log.events[-1].at > case.left
+        )
         return case.won if quiet else None
     return None
 
