@@ -157,7 +157,14 @@ class Audit:
     def _describe_ending(self) -> Iterator[str]:
         if self.last_lines:
             yield "\n".join(["The last lines about elections:", *map(str, self.last_lines)])
-        if signs := by_member(self.warning_signs):
+        # A sign adds nothing if it is quoted above, and occurs only once for each peer.
+        quoted = {f"{line.file}:{line.line}" for line in self.last_lines}
+        new = [
+            sign
+            for sign in self.warning_signs
+            if sign.evidence_at not in quoted or sign.count > max(1, len(sign.peers))
+        ]
+        if signs := by_member(new):
             rows = (f"{name}: {text}" for name, texts in signs.items() for text in texts)
             yield _bullets("Warning signs:", rows)
         if self.next_steps:

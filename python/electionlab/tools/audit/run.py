@@ -124,6 +124,7 @@ def audit(
     signs = tuple(warning_signs(record, logs))
     doubt = "" if cases else doubt_about_calm(record, leaders)
     lines = _last_lines(record) if doubt else []
+    named = list(_name_peers(record, lines))
     result = Audit(
         system=record.form.name,
         members=listed,
@@ -135,8 +136,10 @@ def audit(
         notes=(
             *about_files,
             *record.notes,
-            *_name_peers(record, lines),
-            *_notes_on_logs(record, size, any(c.cause in _OPEN_CAUSES for c in changes)),
+            *named,
+            *_notes_on_logs(
+                record, size, bool(named) or any(c.cause in _OPEN_CAUSES for c in changes)
+            ),
             *_notes_on_terms(record, terms),
         ),
         leaderless=search,
