@@ -135,7 +135,10 @@ class Script:
         return not self.history.step.start.get("election_only")
 
     def covers(self, message: Sent | None, value: int) -> bool:
-        """Whether a message is an AppendEntries that reaches at least to a proposed value."""
+        """Whether a message is an append or a snapshot that reaches a proposed value."""
+        if message and message.kind == "InstallSnapshot" and value in self._proposal_indexes:
+            last, done = message.fields.get("last_included_index"), message.fields.get("done")
+            return type(last) is int and last >= self._proposal_indexes[value] and done is not False
         if message is None or message.kind != "AppendEntries":
             return False
         entries, before = message.fields.get("entries"), message.fields.get("prev_log_index")
@@ -404,8 +407,8 @@ class Script:
             leader,
             follower,
             lambda m: (
-                (m.kind, m.sender) == ("AppendEntriesReply", follower)
-                and m.fields["term"] == term
+                m.kind in ("AppendEntriesReply", "InstallSnapshotReply")
+                and (m.sender, m.fields.get("term")) == (follower, term)
                 and m.fields.get("success", True)
                 and self.covers(m.cause, value)
             ),
