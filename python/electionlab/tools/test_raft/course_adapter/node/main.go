@@ -72,6 +72,7 @@ type node struct {
 	disk      disk
 	next      answer
 	answers   int
+	received  object // the latest request
 	waiting   map[string]chan []byte
 	calls     int
 	asking    bool // whether GetState is running
@@ -117,6 +118,7 @@ func (n *node) start() {
 		for message := range channel.Seq() {
 			if fields := flat(message, "", object{}); fields[".CommandValid"] == true {
 				index := n.number(fields, "CommandIndex", "CommandIdx", "CommandId", "Index")
+				n.noteValuesUpTo(fields[".Command"])
 				n.next.Apply = append(n.next.Apply, applied{n.place(index), fields[".Command"]})
 				n.takeSnapshot(index)
 			} else if fields[".SnapshotValid"] == true {
@@ -234,6 +236,7 @@ func (n *node) receive(from int, wire string) {
 	args, reply := reflect.New(handler.Type().In(0)), reflect.New(handler.Type().In(1).Elem())
 	unpack(data, args.Interface())
 	request, how := readRequest(method, args.Interface())
+	n.received = request
 	handler.Call([]reflect.Value{args.Elem(), reply})
 	message := readReply(request, how, reply.Interface())
 	if fromLeader(request) {
@@ -272,6 +275,16 @@ func (n *node) noteValues(request object) {
 			if noted, known := n.disk.Values[before+1+i]; !known || noted != value {
 				n.disk.Values[before+1+i], n.next.Store = value, &n.disk
 			}
+		}
+	}
+}
+
+// noteValuesUpTo covers a handler that applies an entry of its request before it has replied.
+func (n *node) noteValuesUpTo(command any) {
+	entries, _ := n.received["entries"].([]object)
+	for i, entry := range entries {
+		if value, _ := entry["value"].(int); value != 0 && command == float64(value) {
+			n.noteValues(object{"prev_log_index": n.received["prev_log_index"], "entries": entries[:i+1]})
 		}
 	}
 }
