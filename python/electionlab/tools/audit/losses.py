@@ -209,7 +209,13 @@ def _losses_seen_by_followers(record: ClusterLog, near: float) -> list[Loss]:
         log, term = record.log(event.member), event.term
         if event.peer == event.member or not (event.peer or record.form is ZOOKEEPER):
             continue
-        if record.form is ETCD:
+        if record.form is ZOOKEEPER:
+            # A server that fails before it has synchronized had no leader to lose. This is common
+            # behind a proxy, which accepts the connection before the chosen leader listens.
+            joined = log.last({Kind.FOLLOWER, Kind.FOLLOWS}, event.at - near, event.at)
+            if joined and joined.kind == Kind.FOLLOWER:
+                continue
+        elif record.form is ETCD:
             # The line states the member's new term, so look for the one in which it followed.
             before = log.last({Kind.FOLLOWS}, before=event.at)
             term = before.term if before and before.peer == event.peer else 0

@@ -102,6 +102,19 @@ def test_a_zookeeper_election_without_an_epoch_has_a_winner(tmp_path: Path) -> N
     assert audit.leaderless is None
 
 
+@pytest.mark.parametrize(
+    ("synchronized", "after_s", "losses"), [(False, 0.01, 0), (True, 0.01, 1), (False, 55, 1)]
+)
+def test_zookeeper_servers_that_fail_to_join_a_leader_have_lost_none(
+    synchronized: bool, after_s: float, losses: int, tmp_path: Path
+) -> None:
+    steps = [(0.0, "LOOKING"), (0.2, "FOLLOWING - LEADER ELECTION TOOK - 200 MS")]
+    steps += [(0.205, "Getting a diff from the leader 0x0")] * synchronized
+    steps += [(0.2 + after_s, "Exception when following the leader"), (0.3 + after_s, "LOOKING")]
+    lines = [(at, f"[myid:{n}] - {text}") for at, text in steps for n in (1, 2)]
+    assert len(audit_of(log(*lines), tmp_path).changes) == losses
+
+
 def test_the_exit_code_says_if_nothing_was_read() -> None:
     line = '{"level":"info","ts":"2031-01-01T10:00:00Z","caller":"mvcc/index.go:2","msg":"compact"}'
     result = CliRunner().invoke(app, ["audit", "--json"], input=line + "\n")
