@@ -1103,6 +1103,19 @@ def test_the_command_needs_no_input_and_dies_of_sigint_as_a_shell_expects(
     command = ["sh", "-c", 'exec "$@" <&-', "sh", sys.executable, "-m", "electionlab.client"]
     command += lead_arguments(server, new, "sleep 0.5; exit 130")
     assert subprocess.call(command, timeout=DEADLINE_S) == -signal.SIGINT
+
+
+def test_the_election_goes_on_while_nobody_reads_the_commands_log(
+    server: Server, new: Contenders
+) -> None:
+    command = [sys.executable, "-m", "electionlab.client"]
+    # The timeout ends a `yes` that has filled the pipe.
+    command += lead_arguments(server, new, "timeout 1 yes >&2; echo full", "--verbose", "--ttl=600")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert process.stdout.readline() == b"full\n"
+        wait_until(lambda: not server.keys(new.path), "it has resigned")
+        assert b"resigned" in process.stderr.read()
+    assert process.returncode == 0
     assert server.keys(new.path) == []
 
 

@@ -7,8 +7,11 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import errno
 import logging
+import logging.handlers
 import os
+import queue
 import shutil
 import signal
 import subprocess
@@ -17,7 +20,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 from . import _watchdog
-from ._election import SAFETY_MARGIN, Election, Leadership
+from ._election import Election, Leadership
 from ._errors import ClosedError, ElectionError
 from ._etcd import EtcdElection
 from ._service import CLOCK, log, now_s
@@ -103,12 +106,28 @@ def main(arguments: Sequence[str] | None = None, prog: str | None = None) -> int
     while (descriptor := os.open(os.devnull, os.O_RDWR)) <= 2:
         pass
     os.close(descriptor)
-    code = _Supervisor(election).run(program, once=once)
+    with _queued_logging():
+        code = _Supervisor(election).run(program, once=once)
     if code == 128 + signal.SIGINT:
         # A shell ends its loop after Ctrl-C only if the command has died of the signal.
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.raise_signal(signal.SIGINT)
     return code
+
+
+@contextlib.contextmanager
+def _queued_logging() -> Iterator[None]:
+    """Logs through a thread, so that no renewal waits for a pipe that the program has filled."""
+    records: queue.SimpleQueue[logging.LogRecord] = queue.SimpleQueue()
+    handlers = logging.root.handlers
+    listener = logging.handlers.QueueListener(records, *handlers)
+    listener.start()
+    logging.root.handlers = [logging.handlers.QueueHandler(records)]
+    try:
+        yield
+    finally:
+        logging.root.handlers = handlers
+        listener.stop()
 
 
 @contextlib.contextmanager
@@ -179,8 +198,7 @@ class _Supervisor:
             self._election.close()
 
     def _supervise(self, program: list[str], leadership: Leadership, watchdog: int) -> int:
-        # Half of the margin is for the program to stop, and half for clocks that differ.
-        grace_s = leadership.ttl_s * SAFETY_MARGIN / 2
+        grace_s = leadership._grace_s
 
         def tell_watchdog(group: int) -> None:
             os.write(watchdog, _watchdog.MESSAGE.pack(group, leadership._until_s + grace_s))
@@ -197,7 +215,8 @@ class _Supervisor:
                 preexec_fn=lambda: tell_watchdog(os.getpid()),
             )
         except OSError as error:
-            log.error("%s: %s", program[0], error.strerror)
+            hint = "; a script must begin with #!" if error.errno == errno.ENOEXEC else ""
+            log.error("%s: %s%s", program[0], error.strerror, hint)
             return NOT_EXECUTABLE
         try:
             with leadership._ended.calling(self._changed.set):

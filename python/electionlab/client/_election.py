@@ -148,6 +148,11 @@ class Leadership:
         """The seconds until `lost` is set if no further renewal succeeds, or 0 after the end."""
         return 0.0 if self.reason else max(0.0, self._until_s - now_s())
 
+    @property
+    def _grace_s(self) -> float:
+        """Half of the safety margin is for the work to stop, and half for clocks that differ."""
+        return self.ttl_s * SAFETY_MARGIN / 2
+
     def put(self, key: str, value: str | bytes) -> None:
         """Writes a value to etcd or ZooKeeper, which accept it only while this leadership lasts.
 
@@ -472,8 +477,7 @@ def _cancelling_at_loss(leadership: Leadership) -> Iterator[None]:
             if leadership.lost.is_set():
                 # After a resignation the key is kept, so the cleanup may use the whole lease.
                 end_s = math.inf if leadership.reason == "resigned" else now_s()
-                grace_s = leadership.ttl_s * SAFETY_MARGIN / 2
-                cancel(again_in_s=min(end_s, leadership._until_s) + grace_s - now_s())
+                cancel(again_in_s=min(end_s, leadership._until_s) + leadership._grace_s - now_s())
             else:
                 timer = loop.call_later(min(SLICE_S, leadership.remaining_s), check)
 
