@@ -316,8 +316,7 @@ class _Test:
             rest = "it" if total == 1 else f"{missed:,} of them"
             return _unknown_verdict(f"{sentence}, but {rest} missed the situation")
         for name, reasons in self._missed_situations.items():
-            # A random walk has no situation of its own, and may elect nobody by chance.
-            if name in safety.SCHEDULES and "walk" not in name and reasons.total() == planned[name]:
+            if name in safety.DIRECTED and reasons.total() == planned[name]:
                 why = next(iter(reasons))
                 return _unknown_verdict(f"{sentence}, but {name} was not tested, because {why}")
         if "late-snapshot" in planned and self._snapshots and not self._snapshots["late-snapshot"]:

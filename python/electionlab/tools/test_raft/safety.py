@@ -360,13 +360,18 @@ def _leave_behind(script: Script, a: int, b: int, c: int) -> tuple[list[Sent], S
     script.replicate(a, [b], value)
     script.commit(a, [b])
     script.take()
+    return appends, _snapshot_for(script, a, c, value)
+
+
+def _snapshot_for(script: Script, leader: int, follower: int, value: int) -> Sent | None:
+    """Returns the snapshot for a lagging node, taken, or None if appends bring it the value."""
 
     def is_repair(m: Sent) -> bool:
         has_caught_up = m.fields.get("success") is True and script.covers(m.cause, value)
         return m.kind == "InstallSnapshot" or has_caught_up
 
-    found = script.exchange(a, c, is_repair)
-    return appends, found if found.kind == "InstallSnapshot" else None
+    found = script.exchange(leader, follower, is_repair)
+    return found if found.kind == "InstallSnapshot" else None
 
 
 def _late_snapshot(script: Script) -> None:
@@ -392,6 +397,23 @@ def _late_snapshot(script: Script) -> None:
         script.take()
         _try_to_lead(script, c, [b])
         a, c = (c, a) if script.role(c) == "leader" else (a, c)
+
+
+def _request_after_snapshot(script: Script) -> None:
+    """A snapshot from the winner of a term must not free the vote for the loser."""
+    loser, winner, node = _shuffled_nodes(script)
+    if _leave_behind(script, loser, winner, node)[1] is None:
+        return
+    script.wait(winner, 100)  # It may apply entries, and so take its snapshot, only on a timer.
+    votes = script.canvass(winner, [node], [loser])
+    requests = script.take(loser, node, VOTING)
+    script.take()
+    script.win(winner, votes)
+    if snapshot := _snapshot_for(script, winner, node, script.propose(winner)):
+        script.deliver(snapshot)
+        script.wait(node, 20)
+        for request in requests[-1:]:
+            _insist_on_vote(script, request)
 
 
 def _old_snapshot_reply(script: Script) -> None:
@@ -503,7 +525,8 @@ def _election_schedule(description: str, schedule: Callable[[Script], None]) -> 
     return Schedule(description, 5, 1, scripted(schedule))
 
 
-SCHEDULES: dict[str, Schedule] = {
+#: Each of these has a situation of its own, which a complete test must reach.
+DIRECTED: dict[str, Schedule] = {
     "late-votes": _election_schedule("votes of an old term arrive late or twice", _late_votes),
     "voter-restarts": _election_schedule(
         "a voter restarts between two vote requests", _two_requests("winner", "restart", "loser")
@@ -552,6 +575,9 @@ SCHEDULES: dict[str, Schedule] = {
     "late-snapshot": _directed_schedule(
         "an InstallSnapshot arrives after newer entries", 3, _late_snapshot
     ),
+    "request-after-snapshot": _directed_schedule(
+        "a voter gets a snapshot between two vote requests", 3, _request_after_snapshot
+    )._replace(runs=1),
     "old-snapshot-reply": _directed_schedule(
         "the reply to an InstallSnapshot arrives in a later term", 3, _old_snapshot_reply
     ),
@@ -559,6 +585,8 @@ SCHEDULES: dict[str, Schedule] = {
         "votes and copies arrive one by one", 4, 1, scripted(_one_short_of_a_quorum)
     ),
     "quorum-7": Schedule("the same with seven nodes", 7, 1, scripted(_one_short_of_a_quorum)),
+}
+SCHEDULES = DIRECTED | {
     "walk-4": Schedule("random timeouts, late messages and restarts", 4, 1, scripted(_walk)),
     "walk-3": Schedule("random timeouts, late messages and restarts", 3, 8, scripted(_walk)),
     "walk-5": Schedule("the same with five nodes", 5, 4, scripted(_walk)),

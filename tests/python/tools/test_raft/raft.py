@@ -25,6 +25,7 @@ BUGS = {
     "batch-overcounted": "a leader sends 100 entries at once, but counts all that it has",
     "snapshot-drops-log": "a follower drops the entries after a new snapshot",
     "snapshot-goes-back": "a follower applies again what follows an old snapshot",
+    "snapshot-clears-vote": "a snapshot of the current term clears the vote",
     "snapshot-reply-sets-term": "a leader takes the term of any reply to a snapshot",
 }
 
@@ -301,6 +302,8 @@ class Snapshots(Raft):
         if last:
             self.role = "follower"
             self.reset_election_timer()
+            if self.bug == "snapshot-clears-vote":
+                self.voted_for = None
         if last > self.commit_index or (last and self.bug == "snapshot-goes-back"):
             if self.log[:last] != message.data or self.bug == "snapshot-drops-log":
                 self.log = message.data

@@ -38,6 +38,7 @@ def test_a_students_bug_is_found_and_shrunk(bug: str) -> None:
         ("batch-overcounted", "far-behind", "commit_has_quorum"),
         ("snapshot-drops-log", "late-snapshot", "acknowledged_entries_kept"),
         ("snapshot-goes-back", "late-snapshot", "applied_in_order"),
+        ("snapshot-clears-vote", "request-after-snapshot", "one_vote_per_term"),
         ("snapshot-reply-sets-term", "old-snapshot-reply", "term_never_decreases"),
     ],
 )
