@@ -312,6 +312,11 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"The (.*) names node (\d), which (.*)":
         lambda e, who, n, how: e.nodes[e.ids(who)[0]].leader == n and is_out(e, n, how),
     r"No timer is running, and no message is in flight": lambda e: not e.cluster.pending,
+    r"Node (\d) was elected and has crashed, but this protocol starts no new election":
+        lambda e, n: e.nodes[n].role == "down" and not e.cluster.pending
+        and any(e.nodes[k].leader == n for k in e.running),
+    r"Node (\d) does not know yet that its (?:znode|key) is gone":
+        lambda e, n: n in e.running and n not in queue(e),
     r"The vote is split, so nobody can get (\d) votes in term (\d+)": is_split,
     r"(.*) (?:is|are) running for election": lambda e, who: names(e, who, e.candidates),
     r"(.*) (?:is|are) running for election in term (\d+)":

@@ -146,6 +146,39 @@ def test_captions_name_the_real_leader_and_what_follows_its_crash(
         skip_to(watched.page, then)
 
 
+@pytest.mark.parametrize("control", ["[data-node='2']", ".el-skip", ".el-enlarge", ".el-line"])
+def test_the_space_bar_plays_and_pauses_after_a_click(browser: Any, control: str) -> None:
+    with Watched(browser, paused_clock=True) as watched:
+        watched.show(Session(el.Cluster(el.Raft(nodes=5), seed=7)), view="simple")
+        page = watched.page
+        play_until(page, "node 5 leads term 1")
+        page.click(control, position={"x": 90, "y": 9} if control == ".el-line" else None)
+        if "data-node" in control:
+            play_until(page, "Node 2 crashes.")
+        # Only the slider pauses the animation.
+        for label in ["Pause", "Play", "Pause", "Play"][control == ".el-line" :]:
+            expect(page.locator(".el-play")).to_have_attribute("aria-label", label)
+            page.keyboard.press(" ")
+
+
+@pytest.mark.parametrize("name", ["paxos", "le_lann", "zk_recipe", "etcd_recipe"])
+def test_the_standing_line_explains_a_lost_leader(browser: Any, name: str) -> None:
+    cluster = el.Cluster(el.protocols.make_protocol(name, 3), seed=7)
+    cluster.run(until=5000)
+    old = cluster.leader
+    if name.endswith("recipe"):
+        cluster.isolate(old)
+        cluster.run(until=200_000)
+        text = f"Node {old} does not know yet"
+    else:
+        cluster.crash(old)
+        text = f"Node {old} was elected and has crashed"
+    with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
+        watched.show(Session(cluster), view="simple")
+        expect_text(watched.page, ".el-standing", text)
+        watched.screenshot(f"simple-lost-{name}")
+
+
 @pytest.fixture(scope="module")
 def stories(tmp_path_factory: Any) -> Path:
     path = Path(tmp_path_factory.mktemp("stories"), "stories.html")

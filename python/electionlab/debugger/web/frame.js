@@ -25,6 +25,13 @@ class Frame {
     async open(view, chapter = 0, moment = undefined) {
         this.view?.close();
         const inner = make("div", { class: `el-${view}`, tabindex: -1 });
+        // After a click with the mouse, the space bar must pause, and not repeat that click.
+        inner.addEventListener("click", ({ detail, target }) => {
+            const button = target.closest("button:focus, [role=button]:focus");
+            if (detail && button && !button.closest("[role=dialog]")) {
+                inner.focus({ preventScroll: true });
+            }
+        });
         if (this.height) inner.style.setProperty("--el-height", `${this.height[view]}px`);
         // Keys work right away in a page of its own, and keep working when the view changes.
         const alone = this.stage.id === "debugger" && top === self;

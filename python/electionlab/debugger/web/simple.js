@@ -128,7 +128,8 @@ class SimpleView {
 
     onKey(event) {
         const { target, key } = event;
-        if (target.matches("input, select, .el-cells-table")) return;
+        if (target.matches("select, .el-cells-table")) return;
+        if (target === this.slider && key !== " ") return;
         if (event.ctrlKey || event.metaKey || event.altKey) return;
         if (key === "Escape" && (this.side || this.pausing)) return this.choose(null);
         if (key === " " && target.matches("button, [role=button]")) return;

@@ -52,7 +52,7 @@ class Standing {
             return ["el-led", `${this.named(leaders)} leads.`, near.length < this.needed
                 ? `It reaches only ${this.share(near)}, but a majority is ${this.needed}.`
                 : hasTerms && newest > epoch
-                    ? `It does not know yet that term ${newest} has begun.` : ""];
+                    ? `It does not know yet that term ${newest} has begun.` : this.expired()];
         }
         const terms = leaders.map((n) => this.nodes[n].epoch);
         const each = leaders.map((n, i) => `node ${this.about.name(n)} leads term ${terms[i]}`);
@@ -60,6 +60,20 @@ class Standing {
             !hasTerms ? `${this.named(leaders)} lead at the same time.`
                 : new Set(terms).size > 1 ? `${capital(listed(each))}.`
                     : `${this.named(leaders)} lead the same term.`];
+    }
+
+    // A node shows its znode or key until it learns that the service has removed it.
+    expired() {
+        const service = this.nodes[this.about.members + 1];
+        const queue = service?.values?.find(({ items }) => items)?.items;
+        if (!queue || service.role !== "service") return "";
+        for (const n of this.running(this.members)) {
+            const own = this.nodes[n].values?.find(({ name }) => ["znode", "key"].includes(name));
+            if (own && !queue.some(({ node }) => node === n)) {
+                return `${this.named([n])} does not know yet that its ${own.name} is gone.`;
+            }
+        }
+        return "";
     }
 
     // Says why node n does not lead, although others expect it to.
@@ -96,8 +110,12 @@ class Standing {
                 : `${this.named([next])} is first in the queue, but it ${why}.`;
         }
         const candidates = this.having("candidate"), paused = this.having("paused");
+        const { leader } = running.map((n) => nodes[n]).find((node) => node.leader) ?? {};
         if (about.seed && !pending.length && !paused.length) {
-            return "No timer is running, and no message is in flight.";
+            return nodes[leader]?.role === "down"
+                ? `${this.named([leader])} was elected and has crashed, but this protocol starts ` +
+                    "no new election."
+                : "No timer is running, and no message is in flight.";
         }
         const split = this.splitTerm(candidates);
         if (split) return `The vote is split, so nobody can get ${needed} votes in term ${split}.`;
@@ -108,7 +126,6 @@ class Standing {
             return `${this.named(newest)} ${are(newest)} running for election` +
                 `${newest.length < candidates.length ? ` in term ${term}` : ""}.`;
         }
-        const { leader } = running.map((n) => nodes[n]).find((node) => node.leader) ?? {};
         if (!leader) return "No node is running for election yet.";
         return `${this.named([leader])} ${this.absence(leader)}, but not every node has noticed.`;
     }
