@@ -108,7 +108,7 @@ def _read_trace(data: bytes) -> bool:
     text = str(grade)
     assert "cannot be judged" not in text, text
     assert text.replace("\n", "").isprintable(), ascii(text)
-    assert text.count("\n") <= len(grade.criteria)
+    assert text.count("\n") <= len(grade.criteria) + bool(grade.hint)
     return taken
 
 

@@ -35,5 +35,6 @@ def test_the_script_offers_every_reader() -> None:
 def test_a_short_fuzzing_run_finds_nothing() -> None:
     command = [sys.executable, "tests/fuzz/run.py", "--seconds", "5", "together"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    print((ROOT / "build/fuzz/together.log").read_text(errors="replace"))  # it has the seed
     assert done.returncode == 0, done.stdout + done.stderr
     assert "found: nothing" in done.stdout
