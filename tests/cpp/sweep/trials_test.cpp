@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <stdexcept>
+#include <thread>
 
 #include "catch_shim.h"
 #include "story.h"
@@ -151,6 +152,19 @@ TEST_CASE("trials: a trial can end as soon as a node acts as leader", "[sweep]")
     }
 }
 
+/// Returns a runner whose later trials wait to be cancelled. Otherwise the threads could finish
+/// before the caller asks about the progress for the first time.
+BlockRunner waiting_runner() {
+    static const RunnerFactory make = leader_crashes("raft");
+    return [run = make()](auto first, auto count, auto& table, auto row, auto& cancelled,
+                          auto& finished) {
+        while (first >= 1000 && !cancelled) {
+            std::this_thread::yield();
+        }
+        return run(first, count, table, row, cancelled, finished);
+    };
+}
+
 TEST_CASE("trials: progress is reported, and returning false cancels the rest", "[sweep]") {
     std::int64_t last = -1;
     run_parallel(leader_crashes("raft"), 0, 1000, 2, [&](std::int64_t finished) {
@@ -159,9 +173,9 @@ TEST_CASE("trials: progress is reported, and returning false cancels the rest", 
         return true;
     });
     CHECK(last <= 1000);
-    const TrialTable cut = run_parallel(leader_crashes("raft"), 0, 400'000, 2,
+    const TrialTable cut = run_parallel(waiting_runner, 0, 5000, 2,
                                         [](std::int64_t finished) { return finished < 100; });
-    CHECK(cut.size() < 400'000);
+    CHECK(cut.size() < 5000);
     const TrialTable whole =
         run_parallel(leader_crashes("raft"), 0,
                      static_cast<std::int64_t>(std::min<std::size_t>(cut.size(), 500)), 1, {});
@@ -173,7 +187,7 @@ TEST_CASE("trials: progress is reported, and returning false cancels the rest", 
 TEST_CASE("trials: an error in a thread or in the progress call reaches the caller",
           "[sweep][errors]") {
     CHECK_THROWS_WITH(
-        run_parallel(leader_crashes("raft"), 0, 5000, 2,
+        run_parallel(waiting_runner, 0, 5000, 2,
                      [](std::int64_t) -> bool { throw std::runtime_error("stop it"); }),
         contains("stop it"));
     const RunnerFactory broken = []() -> BlockRunner { throw std::runtime_error("no runner"); };
