@@ -313,7 +313,7 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
         lambda e, who, n, how: e.nodes[e.ids(who)[0]].leader == n and is_out(e, n, how),
     r"No timer is running, and no message is in flight": lambda e: not e.cluster.pending,
     r"Node (\d) was elected and has crashed, but this protocol starts no new election":
-        lambda e, n: e.nodes[n].role == "down" and not e.cluster.pending
+        lambda e, n: e.nodes[n].role == "down" and not e.cluster.pending and not e.candidates
         and any(e.nodes[k].leader == n for k in e.running),
     r"Node (\d) does not know yet that its (?:znode|key) is gone":
         lambda e, n: n in e.running and n not in queue(e),

@@ -52,7 +52,7 @@ class Standing {
             return ["el-led", `${this.named(leaders)} leads.`, near.length < this.needed
                 ? `It reaches only ${this.share(near)}, but a majority is ${this.needed}.`
                 : hasTerms && newest > epoch
-                    ? `It does not know yet that term ${newest} has begun.` : this.expired()];
+                    ? `It does not know yet that term ${newest} has begun.` : this.staleEntry()];
         }
         const terms = leaders.map((n) => this.nodes[n].epoch);
         const each = leaders.map((n, i) => `node ${this.about.name(n)} leads term ${terms[i]}`);
@@ -63,7 +63,7 @@ class Standing {
     }
 
     // A node shows its znode or key until it learns that the service has removed it.
-    expired() {
+    staleEntry() {
         const service = this.nodes[this.about.members + 1];
         const queue = service?.values?.find(({ items }) => items)?.items;
         if (!queue || service.role !== "service") return "";
@@ -112,7 +112,7 @@ class Standing {
         const candidates = this.having("candidate"), paused = this.having("paused");
         const { leader } = running.map((n) => nodes[n]).find((node) => node.leader) ?? {};
         if (about.seed && !pending.length && !paused.length) {
-            return nodes[leader]?.role === "down"
+            return nodes[leader]?.role === "down" && !candidates.length
                 ? `${this.named([leader])} was elected and has crashed, but this protocol starts ` +
                     "no new election."
                 : "No timer is running, and no message is in flight.";
