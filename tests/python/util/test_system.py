@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import subprocess
 import sys
 import threading
@@ -36,8 +37,11 @@ def test_the_main_features_need_only_numpy(tmp_path: Path) -> None:
 
 def test_the_used_memory_grows_with_an_allocation() -> None:
     before = system.used_memory()
+    # The heap may reuse memory that earlier tests have freed, but a mapping gets new pages.
     # A WebAssembly heap grows only if its free parts are too small.
-    block = b"x" * (40_000_000 + system.BROWSER * before)
+    block = bytearray(40_000_000 + before) if system.BROWSER else mmap.mmap(-1, 40_000_000)
+    for offset in range(0, len(block), 4096):
+        block[offset] = 1
     assert 30_000_000 < system.used_memory() - before < 2 * len(block)
 
 
