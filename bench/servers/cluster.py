@@ -15,11 +15,10 @@ from typing import TYPE_CHECKING, Any
 from bench.servers.harness import discovery, slow_disk
 from bench.servers.harness.log_files import log_tail, new_lines
 from bench.servers.harness.processes import Processes, ServerError
-from bench.servers.harness.proxy_client import Direction, ProxiedLinks
+from bench.servers.harness.proxy_client import ProxiedLinks
+from bench.servers.logs import LogEvent, Patterns, RoleObservation, event_in
 from electionlab._util import system
 from electionlab._util.validation import milliseconds, whole_number
-from electionlab.tools.logs.events import Format, LogEvent
-from electionlab.tools.logs.roles import RoleObservation
 from electionlab.traces.observed import ObservedTrace, Recorder
 
 if TYPE_CHECKING:
@@ -70,7 +69,7 @@ class RealCluster(ABC):
         system: Server, versions, settings and machine, as recorded in traces.
     """
 
-    _format: Format
+    _log_patterns: Patterns
     protocol = ""
     #: The time limit for starting all members, in seconds.
     start_within_s = 60.0
@@ -326,15 +325,7 @@ class RealCluster(ABC):
             ServerError: It is down already.
         """
         node = self._resolve(node)
-        return self._mark_down(node, self.processes.kill(_name(node)))
-
-    def terminate(self, node: int | str = "leader") -> int:
-        """Like `crash`, but sends SIGTERM first and gives the member 3 s to shut down."""
-        node = self._resolve(node)
-        self.processes.stop(_name(node))
-        return self._mark_down(node)
-
-    def _mark_down(self, node: int, when: dict[str, int] | None = None) -> int:
+        when = self.processes.kill(_name(node))
         if self._links is not None:
             self._links.send({"close": node})
         self._down_members.add(node)
@@ -406,22 +397,6 @@ class RealCluster(ABC):
         self._require_links().set_cut(self._require_links().cut | directions)
         self._record("partition", fields={"groups": sides})
 
-    def cut(self, sender: int, receiver: int, *, both_ways: bool = False) -> None:
-        """Cuts a link in one or both directions. The proxy holds back any data sent on the link.
-
-        Raises:
-            ValueError: A member is unknown, or the cluster has no proxies.
-        """
-        a = whole_number("sender", sender, 1, self.nodes)
-        b = whole_number("receiver", receiver, 1, self.nodes)
-        directions: set[Direction] = {(a, b), (b, a)} if both_ways else {(a, b)}
-        self._require_links().set_cut(self._require_links().cut | directions)
-        self._record("cut", fields={"sender": [a], "receiver": [b], "both_ways": both_ways})
-
-    def set_jitter(self, jitter_ms: float) -> None:
-        """Makes the proxy delay each piece of data by a random time of up to ``jitter_ms``."""
-        self._require_links().send({"jitter_s": milliseconds("jitter_ms", jitter_ms) / 1e3})
-
     def heal(self) -> None:
         """Restores every link, and resets the connections that were blocked."""
         self._require_links().set_cut(())
@@ -446,7 +421,7 @@ class RealCluster(ABC):
         read, observations = self._parsed_logs.get(node, (0, []))
         lines, read = new_lines(self.processes.log(_name(node)), read)
         for line in lines:
-            for event in self._format.events(line.decode(errors="replace")):
+            if event := event_in(line, self._log_patterns):
                 before = observations[-1] if observations else RoleObservation(0, "follower", 0, 0)
                 if observation := self._observe(node, event, before):
                     observations.append(observation)

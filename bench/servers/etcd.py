@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from contextlib import closing
 
 from bench.servers.cluster import RealCluster
 from bench.servers.harness import discovery, etcd_client
 from bench.servers.harness.processes import ServerError
+from bench.servers.logs import ETCD, LogEvent, RoleObservation, observation_of
 from electionlab._util.validation import whole_number
 from electionlab.client import RefusedError
-from electionlab.client._gateway import Gateway, Json, encode
-from electionlab.tools.logs.events import LogEvent
-from electionlab.tools.logs.formats import ETCD
-from electionlab.tools.logs.roles import RoleObservation, observation_of
+from electionlab.client._gateway import Gateway
 
 
 class EtcdCluster(RealCluster):
@@ -43,10 +40,7 @@ class EtcdCluster(RealCluster):
     """
 
     protocol = "etcd"
-    #: The value of etcd's --logger flag. etcd 3.4 also accepts "capnslog", a plain text format with
-    #: times in whole seconds.
-    logger = "zap"
-    _format = ETCD
+    _log_patterns = ETCD
     _slowed_suffix = ".wal"
 
     def __init__(
@@ -129,7 +123,7 @@ class EtcdCluster(RealCluster):
             "--data-dir",
             str(folder),
             "--logger",
-            self.logger,
+            "zap",
             "--log-outputs",
             "stderr",
             "--log-level",
@@ -179,7 +173,10 @@ class EtcdCluster(RealCluster):
 
     def status(self, node: int) -> tuple[str, int, int]:
         """Asks a member for its role, leader and term."""
-        status = _call(self._gateway(node), "maintenance/status", {})
+        try:
+            status = self._gateway(node).call("maintenance/status", {})
+        except RefusedError as error:
+            raise ConnectionError(str(error)) from None
         own, leads = int(status["header"]["member_id"]), int(status.get("leader", 0))
         self._ids[f"{own:x}"] = node
         if self.external:
@@ -190,25 +187,7 @@ class EtcdCluster(RealCluster):
         leader = self._ids.get(f"{leads:x}", -1 if leads else 0)
         return role, leader, int(status.get("raftTerm", 0))
 
-    def write(self, node: int) -> None:
-        """Writes one small value through a member. Raises OSError if that fails."""
-        _call(self._gateway(node), "kv/put", {"key": encode("/electionlab/write")})
-
-    def transfer(self, leader: int, to: int) -> None:
-        """Asks the leader to hand over to another member. Raises OSError if that fails."""
-        target = next(int(name, 16) for name, node in self._ids.items() if node == to)
-        with closing(etcd_client.gateway([self.endpoints[leader - 1]], timeout_s=10)) as gateway:
-            _call(gateway, "maintenance/transfer-leadership", {"targetID": str(target)})
-
     def _observe(
         self, node: int, event: LogEvent, before: RoleObservation
     ) -> RoleObservation | None:
         return observation_of(event, before, node, self._ids.get(event.peer, 0))
-
-
-def _call(gateway: Gateway, path: str, body: Json) -> Json:
-    """Sends a request. Any failure is an OSError, as for the other kinds of cluster."""
-    try:
-        return gateway.call(path, body)
-    except RefusedError as error:
-        raise ConnectionError(str(error)) from None

@@ -8,10 +8,8 @@ from collections.abc import Sequence
 
 from bench.servers.cluster import RealCluster
 from bench.servers.harness import golang
+from bench.servers.logs import HASHICORP, LogEvent, RoleObservation, observation_of
 from electionlab._util.validation import whole_number
-from electionlab.tools.logs.events import LogEvent
-from electionlab.tools.logs.formats import HASHICORP
-from electionlab.tools.logs.roles import RoleObservation, observation_of
 
 _SOURCE = golang.PROGRAMS / "hashicorp"
 
@@ -29,10 +27,6 @@ class HashicorpCluster(RealCluster):
         nodes: The number of members, from 1 to 9.
         election_ms: The heartbeat timeout and the election timeout. The leader's lease is half as
             long. Consul uses 1000 ms times its raft_multiplier.
-        pre_vote: Whether members hold a pre-vote before each election.
-        json_logs: Whether members log in JSON instead of text.
-        write_delay_ms: If given, each sync is replaced by a wait of this length, which `set_disk`
-            can change. It needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut.
 
     Raises:
@@ -41,28 +35,22 @@ class HashicorpCluster(RealCluster):
     """
 
     protocol = "raft"
-    _format = HASHICORP
+    _log_patterns = HASHICORP
 
     def __init__(
         self,
         nodes: int = 3,
         *,
         election_ms: int = 1000,
-        pre_vote: bool = True,
-        json_logs: bool = False,
-        write_delay_ms: float | None = None,
         partitions: bool = True,
     ) -> None:
-        super().__init__(nodes, partitions, None, write_delay_ms)
+        super().__init__(nodes, partitions)
         self.election_ms = whole_number("election_ms", election_ms, 10, 60_000)
-        self.pre_vote, self.json_logs = bool(pre_vote), bool(json_logs)
         self._program = golang.build(_SOURCE)
         version = re.findall(r"hashicorp/raft v(\S+)", (_SOURCE / "go.mod").read_text("utf-8"))[0]
         self.system |= {
             "server": f"hashicorp/raft {version}",
             "election_ms": self.election_ms,
-            "pre_vote": self.pre_vote,
-            "json_logs": self.json_logs,
             "partitions": self._partitions,
         }
 
@@ -76,7 +64,6 @@ class HashicorpCluster(RealCluster):
         )
         self._advertised_ports = proxies if self._partitions else self._peer_ports
         self.endpoints = [f"127.0.0.1:{port}" for port in self._client_ports]
-        self.system["addresses"] = " ".join(f"127.0.0.1:{port}" for port in self._advertised_ports)
         return [
             {"listen": proxies[i], "port": self._peer_ports[i], "target": i + 1} for i in range(n)
         ]
@@ -91,25 +78,17 @@ class HashicorpCluster(RealCluster):
             f"-listen=127.0.0.1:{self._peer_ports[node - 1]}",
             f"-clients={self.endpoints[node - 1]}",
             f"-timeout={self.election_ms}ms",
-            f"-pre-vote={self.pre_vote}",
-            f"-json={self.json_logs}",
             *(f"member{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self._advertised_ports)),
         ]
 
-    def _ask(self, node: int, command: str, timeout_s: float = 2.0) -> list[str]:
-        with socket.create_connection(
-            ("127.0.0.1", self._client_ports[node - 1]), timeout_s
-        ) as link:
-            link.sendall(f"{command}\n".encode())
-            with link.makefile(encoding="utf-8") as lines:
-                answer = lines.readline(1000).strip()
-        if not answer or answer.startswith("error"):
-            raise ConnectionError(f"member {node}: {answer or 'no answer'}")
-        return answer.split()
-
     def status(self, node: int) -> tuple[str, int, int]:
         """Asks a member for its role, leader and term."""
-        role, term, *leader = self._ask(node, "status")
+        address = ("127.0.0.1", self._client_ports[node - 1])
+        with socket.create_connection(address, 2.0) as link, link.makefile("rb") as lines:
+            answer = lines.readline(1000).decode()
+        if not answer:
+            raise ConnectionError(f"member {node}: no answer")
+        role, term, *leader = answer.split()
         return role.lower(), int(leader[0].removeprefix("member")) if leader else 0, int(term)
 
     def is_ready(self, node: int) -> bool:
@@ -118,14 +97,6 @@ class HashicorpCluster(RealCluster):
             return self.status(node)[1] != 0
         except OSError:
             return False
-
-    def write(self, node: int) -> None:
-        """Commits one small entry. Raises OSError if that fails or the member is not the leader."""
-        self._ask(node, "write")
-
-    def transfer(self, leader: int, to: int) -> None:
-        """Asks the leader to hand over to another member. Raises OSError if that fails."""
-        self._ask(leader, f"transfer member{to}", 10)
 
     def _observe(
         self, node: int, event: LogEvent, before: RoleObservation

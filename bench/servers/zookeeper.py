@@ -10,10 +10,8 @@ from bench.servers.cluster import RealCluster
 from bench.servers.harness import discovery
 from bench.servers.harness.log_files import new_lines
 from bench.servers.harness.zookeeper_auth import connect
+from bench.servers.logs import ZOOKEEPER, LogEvent, RoleObservation, event_in, observation_of
 from electionlab._util.validation import whole_number
-from electionlab.tools.logs.events import LogEvent
-from electionlab.tools.logs.formats import ZOOKEEPER
-from electionlab.tools.logs.roles import RoleObservation, observation_of
 
 #: The logging configuration of the servers. It uses ZooKeeper's default line format.
 _LOGBACK = """<configuration>
@@ -52,7 +50,7 @@ class ZooKeeperEnsemble(RealCluster):
     """
 
     protocol = "zookeeper"
-    _format = ZOOKEEPER
+    _log_patterns = ZOOKEEPER
 
     def __init__(
         self,
@@ -99,9 +97,9 @@ class ZooKeeperEnsemble(RealCluster):
                 read = end
                 lines, end = new_lines(self.processes.log(f"member{node}"), read)
                 for line in lines:
-                    for event in ZOOKEEPER.events(line.decode(errors="replace")):
-                        if event.kind == "expires":
-                            found.append(event.wall_ns - ahead)
+                    event = event_in(line, ZOOKEEPER)
+                    if event and event.kind == "session_expired":
+                        found.append(event.wall_ns - ahead)
         return max((at for at in found if after_ns < at <= before_ns), default=None)
 
     def _ports_per_member(self) -> int:
@@ -114,7 +112,7 @@ class ZooKeeperEnsemble(RealCluster):
         )
         self.endpoints = [f"127.0.0.1:{port}" for port in client]
         self._member_by_quorum_port = {
-            port: i % n + 1 for i, port in enumerate([*quorum, *quorum_proxy])
+            str(port): i % n + 1 for i, port in enumerate([*quorum, *quorum_proxy])
         }
         folder = self.processes.folder
         (folder / "logback.xml").write_text(_LOGBACK, encoding="utf-8")
@@ -197,7 +195,4 @@ class ZooKeeperEnsemble(RealCluster):
             return (
                 RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
             )
-        port = re.search(r":([0-9]{1,5})$", event.detail)
-        return observation_of(
-            event, before, node, self._member_by_quorum_port.get(int(port[1]), 0) if port else 0
-        )
+        return observation_of(event, before, node, self._member_by_quorum_port.get(event.peer, 0))

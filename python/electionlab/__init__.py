@@ -17,7 +17,7 @@ Sweep
     `sweep` measures many elections, and `compare` measures all protocols under the same faults.
     Submodules: `sweeps`, `experiments`, `studies`, `plot`.
 For engineers
-    `audit` explains a real cluster's leader changes, `advise` weighs its timeouts, `test_raft`
+    `advise` weighs a real cluster's timeouts, `test_raft`
     tries to break your own Raft, and `conform` judges a trace. The submodule `client` elects a
     leader among the copies of your service, through etcd or ZooKeeper.
 Shared

@@ -10,7 +10,6 @@ from electionlab._util.validation import UsageWarning
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.tools.advise.result import Advice
-from electionlab.tools.audit.result import Audit
 from electionlab.tools.conform.run import Conformance
 from electionlab.tools.test_raft.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
@@ -18,7 +17,6 @@ from electionlab.traces.trace import MessageLabel, Note, Row, TraceError
 
 __all__ = [
     "Advice",
-    "Audit",
     "Conformance",
     "Event",
     "Failover",

@@ -14,6 +14,7 @@ from playwright.sync_api import expect
 
 import electionlab as el
 from electionlab.debugger import Session
+from electionlab.traces.observed import Recorder
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
 from tests.browser.views import (
@@ -338,10 +339,17 @@ def test_every_protocol_gets_whole_sentences_and_no_error(browser: Any, name: st
         assert not watched.errors
 
 
-def test_an_audit_of_real_logs_plays_as_a_story(browser: Any, tmp_path: Path) -> None:
-    el.audit(example=True).to_debugger(tmp_path / "audit.html")
+def test_a_trace_of_real_servers_plays_as_a_story(browser: Any, tmp_path: Path) -> None:
+    recorder = Recorder("etcd", 2, {"server": "etcd 3.5"})
+    recorder.view(0, 1, "leader", 1, 2)
+    recorder.view(0, 2, "follower", 1, 2)
+    recorder.view(1_000_000_000, 1, "paused", 0, 2)
+    recorder.view(2_300_000_000, 2, "leader", 2, 3)
+    recorder.view(3_000_000_000, 1, "follower", 2, 3)
+    trace = recorder.trace(4_000_000_000)
+    trace.to_html(tmp_path / "real.html", bookmarks={"member1 was paused.": 3})
     with Watched(browser) as watched:
-        watched.page.goto((tmp_path / "audit.html").as_uri() + "#1@2400")
+        watched.page.goto((tmp_path / "real.html").as_uri() + "#1@2400")
         expect_caption(watched.page, "member1 was paused")
         expect_role(watched.page, 2, "leader")
 

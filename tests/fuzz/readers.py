@@ -8,16 +8,12 @@ from __future__ import annotations
 
 import atexit
 import hashlib
-import io
 import json
 import os
-import re
 import shutil
 import struct
-import tarfile
 import tempfile
 import warnings
-import zipfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -27,6 +23,7 @@ import numpy as np
 import electionlab as el
 from bench.servers.calibration.result import Measured
 from bench.servers.etcd import EtcdCluster
+from bench.servers.logs import RoleObservation
 from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab._util import untrusted
 from electionlab.classroom.submissions import read_seeds
@@ -35,7 +32,6 @@ from electionlab.sweeps import journal
 from electionlab.sweeps.result import _METADATA_KEY, Sweep
 from electionlab.tools import conform as conformance
 from electionlab.tools.advise.prometheus import read_metrics
-from electionlab.tools.logs.roles import RoleObservation
 from electionlab.traces.observed import Recorder
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -295,7 +291,7 @@ def _read_logs(data: bytes) -> bool:
         cluster.nodes, cluster.external = 3, False
         cluster._ids, cluster._member_by_quorum_port, cluster._parsed_logs = (
             {"1f": 1},
-            {2888: 1},
+            {"2888": 1},
             {},
         )
         cluster._processes = type("Processes", (), {"log": lambda self, name: log})()
@@ -327,39 +323,6 @@ def _logs() -> list[bytes]:
         "".join(json.dumps(line) + "\n" for line in etcd).encode(),
         "".join(line + "\n" for line in zookeeper).encode(),
     ]
-
-
-def _audit(path: Path) -> None:
-    audit = el.audit(path)
-    for text in (str(audit), str(audit.trace)):
-        assert text.replace("\n", "").isprintable(), ascii(text)
-    json.dumps(audit.to_dict(), allow_nan=False)
-    audit.trace.columns  # noqa: B018
-
-
-def _incidents() -> list[bytes]:
-    """For each captured cluster, the first lines about its elections, in one stream."""
-    wanted = re.compile(rb"became|lost leader| state:|won|timeout|contact|quorum of|when following")
-    found = []
-    for folder in sorted((ROOT / "tests/data/logs").glob("*/")):
-        logs = (untrusted.read_bytes(path).splitlines() for path in sorted(folder.glob("*.gz")))
-        found.append(b"\n".join(line for log in logs for line in [*filter(wanted.search, log)][:9]))
-    return found
-
-
-def _bundles() -> list[bytes]:
-    """A short log as a zip file, a tar file, a CSV export, wrapped in JSON, and without dates."""
-    line = "2031-02-02 02:02:02.000000 I | raft: 1f became leader at term 3"
-    zipped, tarred = io.BytesIO(), io.BytesIO()
-    with zipfile.ZipFile(zipped, "w", zipfile.ZIP_DEFLATED) as archive:
-        archive.writestr(zipfile.ZipInfo("a.log"), line)
-    with tarfile.open(fileobj=tarred, mode="w") as tar:
-        entry = tarfile.TarInfo("a.log")
-        entry.size = len(line)
-        tar.addfile(entry, io.BytesIO(line.encode()))
-    wrapped = json.dumps({"labels": {"pod": "a"}, "line": line, "time": 1927764122000})
-    texts = (f'time,pod,message\n1927764122,a,"{line}"', wrapped, line[11:])
-    return [zipped.getvalue(), tarred.getvalue()[:2048], *map(str.encode, texts)]
 
 
 def _read_metrics(path: Path) -> None:
@@ -408,8 +371,6 @@ READERS: dict[str, Reader] = {
     "result": Reader(_read_result, _results),
     "record": Reader(_try("record", _conform), _records),
     "logs": Reader(_read_logs, _logs),
-    "audit": Reader(_try("audit.log", _audit), _incidents),
-    "bundle": Reader(_try("bundle", _audit), _bundles),
 }
 
 

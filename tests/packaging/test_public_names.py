@@ -68,7 +68,6 @@ def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
         "UserProtocol",
         "__version__",
         "advise",
-        "audit",
         "check",
         "compare",
         "conform",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bench.servers.zookeeper import ZooKeeperEnsemble
 from tests.servers.helpers import assert_one_leader_per_epoch, is_running, pids_of, successor
+from tests.support import rows
 from tests.waiting import wait_until
 
 
@@ -44,3 +45,12 @@ def test_a_pause_is_detected_when_the_sync_limit_expires() -> None:
         wait_until(lambda: role_of(ensemble, leader.node) == "follower", "the old leader follows")
     assert_one_leader_per_epoch(ensemble.trace)
     assert ensemble.trace.downtimes_ms
+
+
+def test_an_isolated_leader_is_replaced() -> None:
+    with ZooKeeperEnsemble(tick_ms=600, init_limit=60) as ensemble:
+        leader = ensemble.wait_leader()
+        ensemble.partition([leader.node])
+        new = successor(ensemble, leader)
+    assert_one_leader_per_epoch(ensemble.trace)
+    assert rows(ensemble.trace, role="follower", leader=new.node)

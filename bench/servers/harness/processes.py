@@ -138,10 +138,6 @@ class Processes:
         """Kills a child with SIGKILL, waits for it to exit, and returns the time of the signal."""
         return self.signal(name, signal.SIGKILL)
 
-    def stop(self, name: str) -> None:
-        """Stops a child with SIGTERM, followed by SIGKILL if it is still running after 3 s."""
-        self._ask("stop", name=name)
-
     def exit_codes(self) -> dict[str, int | None]:
         """Each child's exit code by name, or None if it is still running."""
         codes: dict[str, int | None] = self._ask("state")["codes"]

@@ -12,7 +12,6 @@ import asyncio
 import contextlib
 import json
 import os
-import random
 import re
 import socket
 import struct
@@ -79,7 +78,6 @@ class Proxy:
         self.listen = listen
         # The listening servers, by port.
         self.servers: dict[int, asyncio.Server] = {}
-        self.jitter_s = 0.0
         self.cut: set[tuple[int, int]] = set()
         # Maps each member's process id to its member number.
         self.pids: dict[int, int] = {}
@@ -165,8 +163,6 @@ class Proxy:
     ) -> None:
         """Forwards data in one direction until the sender closes, and then forwards the EOF."""
         while data := await reader.read(_CHUNK_BYTES):
-            if self.jitter_s:
-                await asyncio.sleep(random.uniform(0, self.jitter_s))
             await self.wait(link, sender, receiver)
             writer.write(self.redirect(data))
             await writer.drain()
@@ -190,8 +186,7 @@ class Proxy:
         return data
 
     def apply(self, command: dict[str, Any]) -> None:
-        """Applies a command that sets process ids, the jitter, or the set of cut links."""
-        self.jitter_s = command.get("jitter_s", self.jitter_s)
+        """Applies a command that sets process ids or the set of cut links."""
         self.pids.update({int(pid): member for pid, member in command.get("pids", {}).items()})
         if "cut" not in command:
             return

@@ -24,7 +24,6 @@ from typing import Any
 
 _PR_SET_PDEATHSIG = 1
 _POLL_S = 0.2
-_GRACE_PERIOD_S = 3.0
 
 
 class Supervisor:
@@ -91,20 +90,6 @@ class Supervisor:
     def state(self) -> dict[str, Any]:
         """Each child's exit code by name, or None if it is still running."""
         return {"codes": {name: child.poll() for name, child in self.processes.items()}}
-
-    def stop(self, name: str) -> dict[str, Any]:
-        """Stops a child gracefully, and kills it if that takes too long."""
-        child = self.processes.get(name)
-        if child is None or child.poll() is not None:
-            return {"code": None if child is None else child.returncode}
-        child.send_signal(signal.SIGCONT)
-        child.send_signal(signal.SIGTERM)
-        try:
-            child.wait(_GRACE_PERIOD_S)
-        except subprocess.TimeoutExpired:
-            child.kill()
-            child.wait()
-        return {"code": child.returncode}
 
     def end(self) -> None:
         """Kills all children, including paused ones, and removes the temporary folder."""

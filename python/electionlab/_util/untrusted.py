@@ -3,7 +3,7 @@
 It also limits the CPU time and memory for replaying a trace file.
 
 Homework, traces and descriptions of runs may come from strangers. All such files are opened through
-this module or `log_files`, and any text from them is escaped with `shown` before it is printed.
+this module, and any text from them is escaped with `shown` before it is printed.
 """
 
 from __future__ import annotations

@@ -190,7 +190,6 @@ def next_steps(out: Path) -> dict[str, str]:
         "script it": f"{python} {_shell_path(out / 'first.py')}",
         "teach it": f"{lab} show stories --html {_shell_path(out / 'stories.html')}",
         "notebooks": f"{lab} course {_shell_path(out / 'notebooks')}",
-        "your cluster": f"{lab} audit --example",
         "your own Raft": f"{lab} test-raft --example",
     }
 

@@ -80,16 +80,16 @@ def test_the_next_steps_name_the_programs_by_path_unless_the_shell_finds_them(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sysconfig, "get_path", lambda _: str(scripts))
 
-    def audit() -> list[Path]:
-        step = demo.next_steps(Path("out"))["your cluster"]
+    def launcher() -> list[Path]:
+        step = demo.next_steps(Path("out"))["your own Raft"]
         return [Path(word) for word in shlex.split(step.replace("\\", "/"))[:-2]]
 
-    assert audit() == [Path(sys.executable), Path("-m"), Path("electionlab")]
+    assert launcher() == [Path(sys.executable), Path("-m"), Path("electionlab")]
     program = "electionlab.exe" if system.WINDOWS else "electionlab"
     (scripts / program).touch(mode=0o755)
-    assert audit() == [Path("my env/bin", program)]
+    assert launcher() == [Path("my env/bin", program)]
     monkeypatch.setenv("PATH", str(scripts))
-    assert audit() == [Path("electionlab")]
+    assert launcher() == [Path("electionlab")]
 
 
 @pytest.mark.parametrize("name", PROTOCOLS)

@@ -33,8 +33,5 @@ assert checked.counterexample.notes()
 assert str(checked.counterexample)
 assert str(checked)
 
-audit = el.audit(example=True)
-assert audit.changes
-assert str(audit)
 assert str(el.advise("etcd", settings=[{}], trials=400, fsync_ms=el.delays.lognormal(8, 1)))
 assert el.conform(cluster.trace).verdict == "valid"

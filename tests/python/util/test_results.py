@@ -13,11 +13,10 @@ import electionlab as el
 from electionlab.classroom.grading import Grade
 from electionlab.classroom.stories import Story
 from electionlab.studies.soak_testing.run import Soak
-from electionlab.tools.audit.run import EXAMPLE as LOGS
 from electionlab.tools.conform import EXAMPLE as TRACE
 
 RESULTS = [
-    *(el.types.Advice, el.types.Audit, el.types.Conformance, el.types.RaftTest, el.Trace, Story),
+    *(el.types.Advice, el.types.Conformance, el.types.RaftTest, el.Trace, Story),
     *(el.studies.Comparison, el.studies.Requirements, el.studies.DetectorCurve),
     *(el.studies.fig16.Fig16, el.sweeps.Sweep, el.checker.Matrix),
 ]
@@ -41,21 +40,20 @@ def test_methods_of_the_same_name_return_the_same_type(result: type) -> None:
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: el.audit(LOGS),
         lambda: el.conform(TRACE),
         lambda: el.types.RaftTest(verdict="unknown", sentence="It did not start."),
         pytest.param(
             lambda: el.advise("etcd", round_trip_ms=1, trials=400), marks=pytest.mark.slow
         ),
     ],
-    ids=["audit", "conform", "test_raft", "advise"],
+    ids=["conform", "test_raft", "advise"],
 )
 def test_to_dict_is_plain_json_data(make: Any) -> None:
     data = make().to_dict()
     assert json.loads(json.dumps(data, allow_nan=False)) == data
 
 
-@pytest.mark.parametrize("make", [lambda: el.audit(LOGS), lambda: el.conform(TRACE)])
+@pytest.mark.parametrize("make", [lambda: el.conform(TRACE)])
 def test_to_html_writes_a_file_or_names_the_missing_folder(make: Any, tmp_path: Path) -> None:
     result = make()
     result.to_html(str(tmp_path / "page.html"))

@@ -31,8 +31,8 @@ _CAUSES = {
 }
 _COMPARISONS = {
     "agrees": f"The count is within a factor of {FACTOR} of that range, apart from its noise.",
-    "more": "Unless restarts explain the difference, the table is missing a cause. Run electionlab "
-    "audit on the logs to find it.",
+    "more": "Unless restarts explain the difference, the table is missing a cause. Look for it in "
+    "the logs of the old leaders.",
     "fewer": "The table is too pessimistic, or the cluster runs a longer timeout.",
     "unknown": "That is too little to confirm or refute the table.",
 }

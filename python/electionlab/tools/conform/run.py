@@ -7,6 +7,7 @@ import dataclasses
 import io
 import json
 import os
+import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
@@ -23,7 +24,6 @@ from electionlab.tools.conform.replay import Replay
 from electionlab.tools.conform.rules import RULES, BrokenRuleError, server_set
 from electionlab.tools.conform.spec import MAX_SERVERS
 from electionlab.tools.conform.unread import UnreadLines
-from electionlab.tools.logs.lines import COLOUR
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import FORMAT, Trace
 
@@ -349,7 +349,7 @@ def _judge_record(record: Record, complete: bool, data: bytes) -> Conformance:
         sentence = f"at line {broken.line}, {sentence}; however, {doubt}"
         return Conformance(verdict="unknown", sentence=sentence, **about)
     evidence = {
-        number: untrusted.shown(COLOUR.sub("", line.decode(errors="replace")).strip())
+        number: untrusted.shown(re.sub(r"\x1b\[[\d;]*m", "", line.decode(errors="replace")).strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
         if number in (broken.earlier, broken.line)
     }

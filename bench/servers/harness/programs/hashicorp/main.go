@@ -1,21 +1,16 @@
-// One member of a hashicorp/raft cluster, with a BoltDB store and Consul's log format.
+// One member of a hashicorp/raft cluster, with a BoltDB store.
 //
-// A client connects, sends one line ("status", "write" or "transfer NAME") and reads one line.
-// Apart from Consul's two lines about a signal, the whole log comes from the library.
+// A client that connects gets one line with the member's role, term and leader.
 package main
 
 import (
-	"bufio"
 	"flag"
 	"fmt"
 	"io"
 	"log"
 	"net"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,8 +24,6 @@ var (
 	listen  = flag.String("listen", "", "the address on which it listens for members")
 	clients = flag.String("clients", "", "the address on which it listens for clients")
 	timeout = flag.Duration("timeout", time.Second, "the heartbeat and election timeout")
-	preVote = flag.Bool("pre-vote", true, "whether to hold a pre-vote before each election")
-	asJSON  = flag.Bool("json", false, "whether to log in JSON")
 
 	// The remaining arguments list all members as NAME=ADDRESS.
 	addresses = map[string]raft.ServerAddress{}
@@ -64,7 +57,6 @@ func start(logger hclog.Logger) *raft.Raft {
 	config.LocalID, config.Logger = raft.ServerID(*name), logger
 	config.HeartbeatTimeout, config.ElectionTimeout = *timeout, *timeout
 	config.LeaderLeaseTimeout = *timeout / 2
-	config.PreVoteDisabled = !*preVote
 
 	own := must(net.ResolveTCPAddr("tcp", string(addresses[*name])))
 	transport := must(raft.NewTCPTransportWithLogger(*listen, own, 3, 10*time.Second, logger))
@@ -79,22 +71,6 @@ func start(logger hclog.Logger) *raft.Raft {
 
 func answer(node *raft.Raft, client net.Conn) {
 	defer client.Close()
-	line, _ := bufio.NewReader(client).ReadString('\n')
-	command, to, _ := strings.Cut(strings.TrimSpace(line), " ")
-	var err error
-	switch command {
-	case "status":
-	case "write":
-		err = node.Apply([]byte(line), time.Second).Error()
-	case "transfer":
-		err = node.LeadershipTransferToServer(raft.ServerID(to), addresses[to]).Error()
-	default:
-		err = fmt.Errorf("unknown command %q", command)
-	}
-	if err != nil {
-		fmt.Fprintln(client, "error", err)
-		return
-	}
 	// The term comes first, so that a leader that steps down does not seem to lead the next term.
 	term := node.CurrentTerm()
 	_, leader := node.LeaderWithID()
@@ -103,17 +79,9 @@ func answer(node *raft.Raft, client net.Conn) {
 
 func main() {
 	flag.Parse()
-	agent := hclog.New(&hclog.LoggerOptions{Name: "agent", JSONFormat: *asJSON})
-	node := start(agent.Named("server").Named("raft"))
+	node := start(hclog.New(&hclog.LoggerOptions{Name: "raft"}))
 	listener := must(net.Listen("tcp", *clients))
-	go func() {
-		for {
-			go answer(node, must(listener.Accept()))
-		}
-	}()
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	agent.Info("Caught", "signal", <-signals)
-	must(0, node.Shutdown().Error())
-	agent.Info("shutdown complete")
+	for {
+		go answer(node, must(listener.Accept()))
+	}
 }

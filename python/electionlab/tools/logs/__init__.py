@@ -1,1 +1,0 @@
-"""Reads the logs of etcd, hashicorp/raft and ZooKeeper, and turns their lines into events."""
