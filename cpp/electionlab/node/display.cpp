@@ -152,7 +152,7 @@ EL_SMALL MessageLabel label_of(const Display* display, std::string_view kind,
                                const ShownField& message, const Value& receiver) {
     if (display != nullptr) {
         for (const LabelRule& rule : display->labels) {
-            // The log of a real system may not tell the field, and then no rule is known to apply.
+            // A file of another version may lack the field, and then no rule is known to apply.
             if (rule.kind == kind && !rule.when.empty() && !message[rule.when].exists()) {
                 break;
             }
