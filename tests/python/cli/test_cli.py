@@ -332,7 +332,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("show herd --save a.jsonl", "--save: does not apply to a case"),
         ("show double-vote --runs 3", "--runs: does not apply to an exhibit"),
         ("show cases --html a.html", "--html: does not apply to a list"),
-        ("sweep a.toml", "--out: must name the .parquet file"),
+        ("sweep a.toml --resume", "--resume: needs the --out"),
         ("sweep a.toml --out a.parquet --x nodes", "--x: does not apply to a sweep without --plot"),
         ("sweep a.parquet --trials 5", "--trials: does not apply to saved results"),
         ("sweep a.parquet --plot a.png --x nodes --survival", "--survival: does not apply to a"),
