@@ -1,4 +1,4 @@
-# Local hooks: they call the tools of .venv, whose versions dev/requirements-test.txt pins.
+# Local hooks: they call the tools of .venv, whose versions dev/constraints.txt pins.
 repos:
   - repo: local
     hooks:

@@ -5,7 +5,7 @@
 tools=$root/build/tools
 wheels=$root/build/wheels
 
-# JupyterLite (see dev/requirements-test.txt) needs exactly this Pyodide. Pyodide itself was built
+# JupyterLite (see dev/constraints.txt) needs exactly this Pyodide. Pyodide itself was built
 # with emscripten 5.0.3, which conda-forge lacks; docs/internals/releasing.md says what that means.
 pyodide_version=314.0.8
 pyodide_python=3.14
@@ -75,7 +75,7 @@ build_wheel() {
     done
     say "building the wheel $tag-$3"
     rm -f "$tree/CMakeCache.txt" "$wheels"/electionlab-*-"$tag-$3.whl"
-    CMAKE_BUILD_PARALLEL_LEVEL=$cores env -u CXX "$venv/bin/python" -m pip wheel -q --no-deps \
+    with_progress "$1" env -u CXX "$venv/bin/python" -m pip wheel -v --no-deps \
         --no-build-isolation --wheel-dir "$wheels" -C "build-dir=$tree" -C cmake.python-hints=false \
         -C "wheel.tags=$tag-$tag-$3" "${settings[@]}" "$root"
     wheel=$(echo "$wheels"/electionlab-*-"$tag-$3.whl")

@@ -15,7 +15,7 @@ case ${1:-} in
     ;;
 wasm)
     setup_emscripten
-    once zopfli pip_install zopfli==0.4.3
+    install_group wasm
     python dev/generate/wasm.py
     ;;
 *) fail "no argument '$1'; give none, or wasm" ;;

@@ -5,9 +5,8 @@
 [ $# -gt 0 ] || fail "name a protocol: bash dev/protocol.sh bully"
 setup_build
 setup_catch2
-cmake -S . -B build/dev -G Ninja --log-level=WARNING \
-    -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-g1 -DELECTIONLAB_{TESTS,PRECOMPILE}=ON \
+with_progress protocol cmake --preset dev -B build/protocol -DCMAKE_CXX_FLAGS_DEBUG=-g1 \
     "-DELECTIONLAB_PROTOCOLS=$(IFS=';' && echo "$*")"
-cmake --build build/dev -j "$cores"
+cmake --build build/protocol -j "$cores"
 tags=$(printf '[%s],' "$@")
-build/dev/core_tests "${tags%,}"
+build/protocol/core_tests "${tags%,}"

@@ -21,7 +21,7 @@ example=dev/cross/readme_example.py
 # try_on_linux PYTHON FILE
 try_on_linux() {
     "$1" -m venv --clear --without-pip "$empty"
-    python -m pip --python "$empty" install -q --no-cache-dir -c dev/requirements-test.txt "$2"
+    python -m pip --python "$empty" install -q --no-cache-dir -c dev/constraints.txt "$2"
     "$empty/bin/python" -I "$example"
 }
 
@@ -106,7 +106,7 @@ for version in "${pythons[@]}"; do
 done
 
 setup_build
-once release pip_install auditwheel build hatchling patchelf
+install_group release
 rm -rf build/release
 mkdir -p "$staged"
 for name in "$@"; do "release_$name"; done

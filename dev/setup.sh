@@ -23,6 +23,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 venv=$root/.venv
 cd "$root"
 export PIP_DISABLE_PIP_VERSION_CHECK=1
+logs=$root/build/logs
 debian=$root/build/debian
 export PATH="$venv/bin:$root/build/conda/bin:$PATH:$debian/usr/bin"
 export CMAKE_PREFIX_PATH="${CMAKE_PREFIX_PATH:+$CMAKE_PREFIX_PATH:}$debian/usr"
@@ -181,11 +182,12 @@ setup_system() {
     export CXX
 }
 
-# once NAME COMMAND...: runs the command unless it succeeded before with this NAME and these pins.
+# once NAME COMMAND...: runs the command unless it succeeded before with this NAME, and with the
+# same dependencies and pins.
 once() {
     local stamp=$venv/.done-$1 pins
     shift
-    pins="$(cksum <dev/requirements-test.txt) $*"
+    pins="$(cat pyproject.toml dev/constraints.txt | cksum) $*"
     if [ "$(cat "$stamp" 2>/dev/null)" != "$pins" ]; then
         "$@" && printf '%s\n' "$pins" >"$stamp"
     fi
@@ -195,18 +197,27 @@ once() {
 pip_install() {
     local bytecode=--no-compile
     [ -z "${PYTHONDONTWRITEBYTECODE:-}" ] || bytecode=--compile  # then it would do so every time
-    "$venv/bin/python" -m pip install -q $bytecode -c dev/requirements-test.txt "$@"
+    say "pip install $*"
+    "$venv/bin/python" -m pip install -q $bytecode -c dev/constraints.txt "$@"
+}
+
+# install_group NAME: installs a dependency group of pyproject.toml.
+install_group() {
+    once pip pip_install pip  # older versions know neither --group nor --only-deps
+    once "$1" pip_install --group "$1"
 }
 
 # Python, compiler, CMake and Ninja.
 setup_build() {
     setup_system
-    local packages=(scikit-build-core pybind11)
-    at_least 3.22 cmake --version || packages+=(cmake==3.31.10)
-    command -v ninja >/dev/null || packages+=(ninja==1.13.0)
-    once build pip_install "${packages[@]}"
+    install_group build
+    at_least 3.22 cmake --version || pip_install cmake
+    command -v ninja >/dev/null || pip_install ninja
     hash -r
 }
+
+# The libraries that the package needs at run time.
+setup_dependencies() { once dependencies pip_install --no-build-isolation --only-deps .; }
 
 # --- The tools of the tests: a script installs each when it first needs it ---------------------------
 
@@ -274,19 +285,17 @@ setup_emscripten() { command -v em++ >/dev/null || apt_install emscripten; }
 setup_valgrind() { command -v valgrind >/dev/null || apt_install valgrind; }
 
 setup_test_packages() {
-    once test pip_install pytest pytest-timeout pytest-xdist hypothesis jsonschema \
-        filelock lazy_loader msgspec numpy psutil tqdm typer matplotlib pandas scipy tomli pyarrow \
-        distributed loky kazoo pure-sasl types-psutil anywidget ipykernel nbclient nbformat networkx \
-        clang-format import-linter ruff mypy pandas-stubs scipy-stubs types-jsonschema types-tqdm
+    setup_dependencies
+    install_group quick
 }
 
-setup_zig() { once zig pip_install ziglang; }
-
-setup_fuzzer() { [ "$system $(uname -m)" != "Linux x86_64" ] || once fuzzer pip_install atheris; }
-
-setup_docs() { once docs pip_install furo myst-nb sphinx optuna; }
-
-setup_packaging() { once packaging pip_install jedi pybind11-stubgen pyright; }
+# setup_cmake NAME: installs the `oldest` CMake that the project admits, or the `newest` that it was
+# tried with. The programs are then in build/tools/cmake-NAME/cmake/data/bin.
+setup_cmake() {
+    local oldest=3.22.1 newest=4.5.1 folder=build/tools/cmake-$1
+    [ -d "$folder/cmake-${!1}.dist-info" ] ||
+        "$venv/bin/python" -m pip install -q --upgrade --target "$folder" "cmake==${!1}"
+}
 
 find_chromium() {
     local candidate
@@ -302,7 +311,7 @@ runs_chromium() { CHROMIUM=$(find_chromium) && "$CHROMIUM" --version >/dev/null 
 # Playwright drives the system's browser, so that none is fetched from elsewhere. Ubuntu's package
 # only fetches a snap, which not every machine can run: then Playwright fetches a browser of its own.
 setup_browser() {
-    once browser pip_install jupyterlab playwright
+    install_group browser
     runs_chromium || (apt_install chromium fonts-dejavu-core) || true
     if ! runs_chromium; then
         "$venv/bin/python" -m playwright install --with-deps chromium ||
@@ -358,7 +367,7 @@ setup_servers() {
     setup_etcd
     setup_go
     setup_zookeeper
-    once servers pip_install gunicorn hatchling
+    install_group servers
 }
 
 # --- The package ----------------------------------------------------------------------------------
@@ -366,30 +375,67 @@ setup_servers() {
 # A number that changes whenever a file does that the package is built from.
 sources_sum() {
     find CMakeLists.txt pyproject.toml LICENSE README.md cpp python notebooks/*.ipynb \
-        dev/requirements-test.txt -type f ! -name '*.pyc' -print0 |
+        dev/constraints.txt -type f ! -name '*.pyc' -print0 |
         LC_ALL=C sort -z | xargs -0 cksum | cksum
 }
 
-# setup_package [PIP_OPTION...]: installs the package, unless it is there and no source has changed.
-# Without build isolation the build directory can be used again, and only changed files compile.
-setup_package() {
+# with_progress NAME COMMAND...: runs a build, and shows only its progress. The whole output goes to
+# build/logs/build-NAME.log. If the build fails, this shows the first errors and ends the script.
+with_progress() {
+    local log=$logs/build-$1.log
+    mkdir -p "$logs"
+    NINJA_STATUS='[%f/%t] ' CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$cores} \
+        "${@:2}" 2>&1 | tee "$log" | show_steps && return
+    # After Ninja has stopped, pip only adds that a subprocess failed.
+    grep -E -m 3 -B 2 -A 6 'error:|CMake Error|undefined reference' \
+        <(sed '/ninja: build stopped/q' "$log" | cut -c -400) >&2 || tail -n 40 "$log" >&2
+    fail "the build failed; its whole output is in $log"
+}
+
+show_steps() {
+    local line began=$SECONDS step='\[([0-9]+)/([0-9]+)\] (Building|Linking)'
+    while IFS= read -r line; do
+        if [[ $line =~ $step ]]; then
+            printf '   step %2d of %d, after %d s\n' "${BASH_REMATCH[@]:1:2}" $((SECONDS - began))
+        fi
+    done
+}
+
+# build_package PIP_OPTION...: builds the package and installs it without its dependencies. It uses
+# the tree of the CMake preset `test`, so the demo and the tests share one compiled engine. Build
+# isolation would empty that tree.
+build_package() {
+    say "building and installing electionlab into .venv (the first time, this takes a few minutes)"
+    rm -f "$venv/.done-package"
+    # One -v undoes the -q of pip_install, and the other shows the output of the build.
+    CMAKE_GENERATOR=Ninja with_progress package pip_install -vv --no-build-isolation --no-deps \
+        -C build-dir=build/test -C "cmake.define.ELECTIONLAB_WERROR=${ELECTIONLAB_WERROR:-OFF}" "$@"
+}
+
+# Builds the package, unless it is installed and no source has changed.
+update_package() {
     local stamp=$venv/.done-package sum
     sum=$(sources_sum)
     if [ "$(cat "$stamp" 2>/dev/null)" = "$sum" ] &&
         "$venv/bin/python" -m pip show -q electionlab 2>/dev/null; then
         return
     fi
-    say "building and installing electionlab into .venv (the first time, this takes a few minutes)"
-    pip_install --no-build-isolation "$@" ".[sweep]"
+    build_package .
     printf '%s\n' "$sum" >"$stamp"
+}
+
+setup_package() {
+    setup_dependencies
+    update_package
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     setup_build
     if [ "${1:-}" = --edit ]; then
-        say "building electionlab (the first time, this takes a few minutes)"
-        setup_test_packages
-        pip_install --no-build-isolation -e . codespell pre-commit pybind11-stubgen zizmor
+        setup_dependencies
+        install_group dev
+        setup_catch2
+        build_package -e .
         say "try: .venv/bin/pytest tests/python/traces/test_trace.py"
     else
         setup_package

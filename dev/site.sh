@@ -40,11 +40,11 @@ else
 fi
 
 setup_package
-setup_docs
+install_group docs
 # JupyterLite gets an environment of its own, because its kernel causes errors in a real JupyterLab.
 lite=$tools/jupyterlite
 [ -d "$lite" ] || python -m venv "$lite"
-venv=$lite once lite pip_install anywidget jupyter-server jupyterlite-core jupyterlite-pyodide-kernel
+venv=$lite install_group jupyterlite
 say "building the documentation"
 python dev/generate/site.py -D jupyterlite=1 "$@" >/dev/null
 say "building JupyterLite"

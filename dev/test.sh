@@ -29,6 +29,10 @@
 #   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
 #   pyodide       the fast Python tests in Pyodide, and JupyterLite (emscripten, node, Chromium)
 #   platforms     Linux, Wine and Pyodide replay each other's traces, and their speeds are compared
+#   debian        the README's two commands on a minimal Debian 13 and testing (debootstrap, root)
+#   oldest        the same two commands with g++ 11, CMake 3.22 and Python 3.10
+#
+# With ELECTIONLAB_WERROR=ON, as in CI, the compiler's warnings are errors.
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
 . dev/cross/pyodide.sh
@@ -38,54 +42,43 @@ export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
-by_name=(bindings golden windows pyodide platforms)
+by_name=(bindings golden windows pyodide platforms debian oldest)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
-linux_only=(instructions servers sanitize bindings golden windows pyodide platforms)
-logs=build/logs
+linux_only=(instructions servers sanitize "${by_name[@]}")
 
 # --- Steps that several groups share --------------------------------------------------------------
 
-# Builds the package and the C++ tests in one tree, so that the engine is compiled only once.
+# build_preset NAME [CMAKE_OPTION...]: configures and builds a preset of CMakePresets.json.
+build_preset() {
+    say "building the C++ tests with the preset $1"
+    with_progress "$1" cmake --preset "$@"
+    with_progress "$1" cmake --build --preset "$1"
+}
+
 build_with_cpp_tests() {
     setup_catch2
-    local options=(ELECTIONLAB_{TESTS,WERROR,PRECOMPILE,FETCH_CATCH2}=ON
-        "ELECTIONLAB_TESTS_FLAGS=-O0 -DCATCH_CONFIG_FAST_COMPILE")
-    [ -e build/test/build.ninja ] || rm -f "$venv/.done-package"
-    CMAKE_BUILD_PARALLEL_LEVEL=$cores SKBUILD_BUILD_DIR=build/test \
-        SKBUILD_CMAKE_DEFINE=$(IFS=';' && echo "${options[*]}") setup_package --no-deps
-    cmake --build build/test -j "$cores"  # the tests may have changed although the package has not
+    compgen -G 'build/test/_core.*' >/dev/null || rm -f "$venv/.done-package"
+    update_package
+    build_preset test
 }
 
-# build_cpp_tests NAME COMPILER FLAGS [CMAKE_OPTION...]: builds only the C++ tests, in build/NAME.
-build_cpp_tests() {
-    cmake -S . -B "build/$1" -G Ninja --log-level=WARNING "-DCMAKE_CXX_COMPILER=$2" \
-        -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$3" \
-        -DELECTIONLAB_{TESTS,WERROR,PRECOMPILE,FETCH_CATCH2}=ON "${@:4}"
-    cmake --build "build/$1" -j "$cores"
-}
+build_sanitized() { build_preset sanitize "-DCMAKE_CXX_COMPILER=$CLANG"; }
 
-build_sanitized() {
-    build_cpp_tests sanitize "$CLANG" "-O0 -g1" \
-        -DELECTIONLAB_SANITIZE=address,undefined -DELECTIONLAB_FUZZ=ON
-}
+run_ctest() { ctest --preset "$1" -j "$cores" --verbose; }
 
-run_ctest() {
-    UBSAN_OPTIONS=print_stacktrace=1 \
-        ctest --test-dir "build/$1" -j "$cores" --no-tests=error --verbose --timeout 1800
-}
-
+# Unlike a plain `pytest`, this also runs the tests that are marked slow, unless it is given -m.
 # A test that hangs inside the engine runs no signal handler, so a thread enforces the time limit.
 run_pytest() {
     setup_test_packages
     setup_package
-    python -m pytest -q -n "$cores" --durations 5 --timeout 1200 --timeout-method thread "$@"
+    python -m pytest -q -n "$cores" --durations 5 --timeout 1200 --timeout-method thread -m "" "$@"
 }
 
 # --- The groups -----------------------------------------------------------------------------------
 
 group_cpp() {
     build_with_cpp_tests
-    ELECTIONLAB_FEW_SEEDS=1 run_ctest test
+    run_ctest test
 }
 
 group_python() { run_pytest tests/python -m "not slow"; }
@@ -105,24 +98,26 @@ group_lint() {
 
 group_seeds() {
     build_with_cpp_tests
-    run_ctest test
+    run_ctest all-seeds
 }
 
 group_slow() {
-    setup_fuzzer
+    install_group fuzz
     run_pytest tests/python -m slow
     run_pytest tests/fuzz
 }
 
 group_docs() {
-    setup_docs
+    install_group docs
     run_pytest --dist loadfile tests/docs  # so that only one worker builds the site
 }
 
 group_accuracy() { run_pytest tests/accuracy; }
 
 group_packaging() {
-    setup_packaging
+    install_group packaging
+    setup_cmake oldest
+    setup_cmake newest
     setup_clang
     build_with_cpp_tests
     "$CXX" -std=c++20 -fsyntax-only -Icpp -Ibuild/test/include -Itests/cpp bench/*.cpp
@@ -141,14 +136,14 @@ group_instructions() {
 }
 
 group_macos() {
-    setup_zig
+    install_group macos
     build_with_cpp_tests
     python dev/cross/macos.py build/test --jobs "$cores"
 }
 
 # These tests often wait for another process, so one more worker keeps the cores busy.
 group_browser() {
-    setup_docs
+    install_group docs
     setup_browser
     setup_axe
     run_pytest -n $((cores + 1)) --dist loadfile tests/browser
@@ -169,7 +164,7 @@ group_sanitize() {
     setup_catch2
     setup_clang
     build_sanitized
-    ELECTIONLAB_FEW_SEEDS=1 run_ctest sanitize
+    run_ctest sanitize
 }
 
 # Only the bindings are compiled again, into a copy of the package.
@@ -197,14 +192,21 @@ group_bindings() {
         tests/python/{protocols/test_timeout_policies,tools/test_raft/test_program}.py
 }
 
+# run_golden NAME COMPILER FLAGS
+run_golden() {
+    local tree=build/golden-$1
+    with_progress golden cmake --preset dev -B "$tree" -DELECTIONLAB_TESTS_TAG=golden \
+        "-DCMAKE_CXX_COMPILER=$2" "-DCMAKE_CXX_FLAGS_DEBUG=$3"
+    with_progress golden cmake --build "$tree"
+    ctest --test-dir "$tree" --no-tests=error --verbose --timeout 1800
+}
+
 group_golden() {
     setup_catch2
     setup_clang
-    local only=-DELECTIONLAB_TESTS_TAG=golden
-    build_cpp_tests golden-gcc-O0 g++ -O0 "$only"
-    build_cpp_tests golden-gcc-O1 g++ "-O1 -Wno-maybe-uninitialized" "$only"
-    build_cpp_tests golden-clang-O3 "$CLANG" "-O3 -DNDEBUG" "$only"
-    for name in golden-{gcc-O0,gcc-O1,clang-O3}; do run_ctest "$name"; done
+    run_golden gcc-O0 g++ -O0
+    run_golden gcc-O1 g++ "-O1 -Wno-maybe-uninitialized"
+    run_golden clang-O3 "$CLANG" "-O3 -DNDEBUG"
 }
 
 # The golden runs that Python makes. The C++ tests hold the others.
@@ -225,7 +227,7 @@ group_windows() {
     add_windows_test_packages "$folder" "$version"
     local pytest=(in_wine "$folder/Scripts/python.exe" -m pytest -q -p no:cacheprovider
         --timeout 1200 --timeout-method thread)
-    "${pytest[@]}" "${golden_files[@]}" -k "$golden"
+    "${pytest[@]}" "${golden_files[@]}" -m "" -k "$golden"
     "${pytest[@]}" -n "$cores" tests/python -m "not slow" -k "not ($golden)"
     # These are slow, but they need what differs most: pipes, wildcards, locks and new processes.
     "${pytest[@]}" -m slow tests/python/cli/test_shell.py tests/python/cli/test_cli.py \
@@ -247,15 +249,12 @@ group_pyodide() {
     with_emscripten build_cross_cpp_tests pyodide
     with_emscripten node build/pyodide/core_tests.js "~[core],~[threads]"
 
-    # Many tests also call the command line, which works under node once typer is installed.
-    install_in_pyodide build/pyodide-packages "$wheel" \
-        anywidget hypothesis jsonschema networkx pytest typer
+    install_in_pyodide build/pyodide-packages "$wheel" --group test-portable
     local pytest=(pyodide_python -m pytest -q -rfE -p tests.without_libraries -p no:cacheprovider)
-    "${pytest[@]}" "${golden_files[@]}" -k "$golden"
+    "${pytest[@]}" "${golden_files[@]}" -m "" -k "$golden"
     "${pytest[@]}" tests/python -m "not slow" -k "not ($golden)"
 
     setup_browser
-    once pkginfo pip_install pkginfo  # the tests import dev/generate/jupyterlite.py
     bash dev/site.sh -D museum_figures=double-vote
     run_pytest -n 0 tests/jupyterlite  # one process, so that all notebooks share one kernel
 }
@@ -274,6 +273,26 @@ group_platforms() {
         pyodide_python -m tests.platforms.exchange "$step" "$folder"
     done
     python -m tests.platforms.exchange speed "$folder"
+}
+
+group_debian() {
+    local run=(bash dev/cross/debian.sh)
+    [ "$(id -u)" = 0 ] || run=(sudo "${run[@]}")
+    apt_install debootstrap debian-archive-keyring
+    "${run[@]}" trixie demo test
+    "${run[@]}" testing test demo
+}
+
+# Ubuntu 22.04 has these versions.
+group_oldest() {
+    command -v g++-11 >/dev/null || apt_install g++-11
+    setup_cmake oldest
+    setup_linux_python 3.10
+    rm -rf build/oldest
+    git clone --quiet . build/oldest
+    cd build/oldest
+    CXX=g++-11 PYTHON=$tools/linux-3.10/bin/python PATH=$tools/cmake-oldest/cmake/data/bin:/usr/bin:/bin \
+        bash dev/cross/readme_commands.sh demo test
 }
 
 # --- Running them ---------------------------------------------------------------------------------

@@ -23,8 +23,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: bash dev/test.sh
-      - run: bash dev/test.sh full
+      - run: bash .ci/run
 
   cross:
     name: Group ${{ matrix.group }} on Ubuntu
@@ -69,8 +68,8 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.13"
-      - run: pip install --constraint dev/requirements-test.txt ".[test]"
-      - run: python -m pytest -n auto -m "not slow"
+      - run: pip install --constraint dev/constraints.txt --group test .
+      - run: python -m pytest -n auto
 
   mingw:
     name: Quick Python tests on Windows, with the MinGW wheel
@@ -90,5 +89,5 @@ jobs:
           name: wheel-windows
           path: dist
       - run: pip install --no-index --no-deps --find-links dist electionlab
-      - run: pip install --constraint dev/requirements-test.txt "electionlab[test]"
-      - run: python -m pytest -n auto -m "not slow"
+      - run: pip install --constraint dev/constraints.txt --group test electionlab
+      - run: python -m pytest -n auto

@@ -7,7 +7,7 @@ pyodide_packages=$root/build/pyodide-packages/site-packages
 # pip would evaluate markers such as sys_platform for this machine, but uv does so for Pyodide.
 setup_pyodide_tests() {
     setup_pyodide
-    once uv pip_install uv
+    install_group pyodide
 }
 
 # install_in_pyodide FOLDER WHEEL [PACKAGE...]: empties the folder, and installs the wheel, its
@@ -22,7 +22,7 @@ install_in_pyodide() {
     "$venv/bin/python" -m uv pip install -q --target "$pyodide_packages" \
         --link-mode copy --only-binary :all: \
         --python-version "$pyodide_python" --python-platform "wasm32-${pyodide_platform%_wasm32}" \
-        -c "$root/dev/requirements-test.txt" "${@:2}"
+        -c "$root/dev/constraints.txt" "${@:2}"
 }
 
 # pyodide_python (SCRIPT | -m MODULE | -c CODE) [ARGUMENT...]: runs Python in Pyodide, and returns

@@ -43,7 +43,7 @@ in_wine() (
 pip_for_windows() {
     setup_linux_python "$1"
     PIP_ROOT_USER_ACTION=ignore "$tools/linux-$1/bin/python" -m pip "${@:2}" colorama tzdata -q \
-        -c "$root/dev/requirements-test.txt" --platform win_amd64 --only-binary :all:
+        -c "$root/dev/constraints.txt" --platform win_amd64 --only-binary :all:
 }
 
 # install_in_windows FOLDER PYTHON_VERSION REQUIREMENT...: makes an empty virtual environment, and
@@ -60,7 +60,7 @@ install_in_windows() {
     rm -rf "$1"
     in_wine "$base/python.exe" -m venv --without-pip "$1"
     in_wine "$base/python.exe" -m pip --isolated --python "$1" install -q --no-compile --no-index \
-        --find-links "$downloads" -c "$root/dev/requirements-test.txt" "${@:3}"
+        --find-links "$downloads" -c "$root/dev/constraints.txt" "${@:3}"
 }
 
 # add_windows_test_packages FOLDER PYTHON_VERSION: lets that environment import what the tests need.
@@ -69,9 +69,7 @@ add_windows_test_packages() {
     # By the folder's name, a sweep tells installed packages from the user's own code.
     local packages=$tools/windows-$2-tests/site-packages
     [ -d "$packages" ] || rm -f "$venv/.done-windows-$2"
-    once "windows-$2" unpack_for_windows "$2" "$packages" pytest pytest-timeout pytest-xdist \
-        hypothesis jsonschema matplotlib pandas scipy tomli pyarrow distributed loky anywidget \
-        networkx kazoo
+    once "windows-$2" unpack_for_windows "$2" "$packages" --group test
     echo "Z:$packages" >"$1/Lib/site-packages/test-packages.pth"
 }
 

@@ -30,14 +30,14 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).resolve().parents[2]
-PINS = ROOT / "dev/requirements-test.txt"
+PINS = ROOT / "dev/constraints.txt"
 LOCK = "pyodide-lock.json"
 RUNTIME = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
 
 #: The packages that JupyterLite's kernel loads when it starts.
 KERNEL = ("micropip", "ipython", "jedi", "comm")
 #: The extras whose libraries electionlab imports inside functions, where Pyodide does not look.
-EXTRAS = ("sweep", "notebook")
+EXTRAS = ("notebook",)
 #: The requirements that JupyterLite itself replaces.
 BUILT_IN = ("jupyterlab", "jupyterlab-widgets", "widgetsnbextension")
 #: For these, PyPI has no wheel for Pyodide. They are only in Pyodide's full release.

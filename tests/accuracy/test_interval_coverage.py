@@ -29,7 +29,6 @@ def test_the_interval_of_a_share_covers_every_probability(trials: int) -> None:
         assert chance[[low <= p <= high for low, high in ends]].sum() >= RULE, p
 
 
-@pytest.mark.slow
 def test_every_statistic_keeps_the_rule_at_every_size() -> None:
     plain = covering = 0
     for case in cases(200_000, 1):
@@ -41,7 +40,6 @@ def test_every_statistic_keeps_the_rule_at_every_size() -> None:
     assert covering >= 0.95 * plain
 
 
-@pytest.mark.slow
 def test_a_default_sweep_has_closed_intervals_and_no_warning() -> None:
     case = Case("150-300", [raft(500_000, 2)], [*times(450), ("agreed_ms", "share"), *SPLITS])
     for question in case.questions:

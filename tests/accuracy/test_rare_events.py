@@ -8,7 +8,6 @@ from rare_events import ROWS, Case, judge, main, summarize
 import electionlab as el
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("estimator", ROWS)
 def test_estimates_of_rare_events_agree_with_counting(estimator: str) -> None:
     assert main(["--estimator", estimator, "--configurations", "6", "--seed", "1"]) == 0

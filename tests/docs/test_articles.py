@@ -7,7 +7,6 @@ import sys
 from typing import Any
 
 import numpy as np
-import pytest
 
 import electionlab as el
 from tests.support import ROOT
@@ -75,7 +74,6 @@ def test_random_timeouts_usually_win_the_first_election_and_recover_from_a_split
     assert 6 < terms.count(2) < 12
 
 
-@pytest.mark.slow
 def test_a_narrow_range_costs_much_and_a_wide_one_little() -> None:
     (narrow, splits), (good, _), (wide, _) = (
         downtime("width", (150, ms)) for ms in (155, 200, 600)
@@ -85,7 +83,6 @@ def test_a_narrow_range_costs_much_and_a_wide_one_little() -> None:
     assert 150 < good < 200 < wide < 1.5 * good
 
 
-@pytest.mark.slow
 def test_longer_delays_bring_the_split_votes_back() -> None:
     assert downtime("delay", (5, 10))[1] < 0.25
     assert downtime("delay", (30, 60))[1] > 0.5
@@ -100,7 +97,6 @@ def test_with_a_good_range_most_of_the_downtime_is_the_wait_for_the_first_timeou
     assert np.mean(sweep.column("detection_ms")) > 0.5 * np.mean(sweep.column("agreed_ms"))
 
 
-@pytest.mark.slow
 def test_a_healthy_leader_is_replaced_if_a_timeout_can_be_shorter_than_a_heartbeat() -> None:
     for (shortest, _), cluster in runs("too_short").items():
         assert cluster.options["heartbeat_interval_ms"] == 50

@@ -7,12 +7,9 @@ from typing import Any
 
 import matplotlib.pyplot as plt
 import nbformat
-import pytest
 
 import electionlab as el
 from tests.support import ROOT
-
-pytestmark = pytest.mark.slow
 
 
 def variables_of(

@@ -29,7 +29,6 @@ def test_the_script_offers_every_reader() -> None:
     assert set(runpy.run_path(str(ROOT / "tests/fuzz/run.py"))["IN_PYTHON"]) == set(readers.READERS)
 
 
-@pytest.mark.slow
 @pytest.mark.needs("linux")
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="atheris has no wheels for others")
 def test_a_short_fuzzing_run_finds_nothing() -> None:

@@ -203,7 +203,7 @@ def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
 
 
 def _configure(tree: Path) -> None:
-    options = ["TESTS=ON", "WERROR=OFF", "PRECOMPILE=ON", "TESTS_FLAGS=-O0"]
+    options = ["TESTS=ON", "PRECOMPILE=ON", "TESTS_FLAGS=-O0"]
     flags = ["-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_CXX_FLAGS_DEBUG=-O1", "--log-level=WARNING"]
     flags += [f"-DELECTIONLAB_{option}" for option in options]
     _run(["cmake", "-S", str(ROOT), "-B", str(tree), "-G", "Ninja", *flags])

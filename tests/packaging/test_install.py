@@ -162,10 +162,10 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def like_a_browser(small: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The same without Matplotlib and pandas, which are optional in a browser."""
+    """The same without Matplotlib, pandas and SciPy, which are optional in a browser."""
     site = tmp_path_factory.mktemp("browser")
     for top in small.iterdir():
-        if not top.name.startswith(("matplotlib", "pandas")):
+        if not top.name.startswith(("matplotlib", "pandas", "scipy")):
             (site / top.name).symlink_to(top)
     return site
 
@@ -181,7 +181,7 @@ def test_an_installation_without_extras_is_small(small: Path) -> None:
         for top in small.iterdir()
     }
     assert sizes["electionlab"] > 1e6
-    assert sum(sizes.values()) <= 220e6, sizes
+    assert sum(sizes.values()) <= 360e6, sizes  # SciPy has 140 MB of these
 
 
 def test_a_minimal_installation_simulates_and_names_missing_libraries(like_a_browser: Path) -> None:
@@ -218,7 +218,7 @@ print(json.dumps(said))
     assert said == {
         "matplotlib": "this needs matplotlib: pip install matplotlib",
         "pandas": "this needs pandas: pip install pandas",
-        "scipy": 'this needs scipy: pip install "electionlab[sweep]"',
+        "scipy": "this needs scipy: pip install scipy",
         "pyarrow": 'this needs pyarrow: pip install "electionlab[parquet]"',
     }
 
@@ -278,7 +278,7 @@ def test_help_needs_no_extra(installation: str, request: pytest.FixtureRequest) 
     )
 
 
-def test_the_extra_notebook_brings_matplotlib_and_pandas_into_a_browser() -> None:
+def test_the_extra_notebook_brings_matplotlib_pandas_and_scipy_into_a_browser() -> None:
     def in_a_browser(requirements: list[str]) -> set[str]:
         return {
             each.name
@@ -286,8 +286,9 @@ def test_the_extra_notebook_brings_matplotlib_and_pandas_into_a_browser() -> Non
             if not each.marker or each.marker.evaluate({"sys_platform": "emscripten"})
         }
 
-    assert not {"matplotlib", "pandas"} & in_a_browser(PROJECT["dependencies"])
-    assert {"matplotlib", "pandas"} <= in_a_browser(PROJECT["optional-dependencies"]["notebook"])
+    libraries = {"matplotlib", "pandas", "scipy"}
+    assert not libraries & in_a_browser(PROJECT["dependencies"])
+    assert libraries <= in_a_browser(PROJECT["optional-dependencies"]["notebook"])
 
 
 def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
@@ -307,6 +308,21 @@ def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
         done = python("-m", "electionlab", *step.split())
         assert done.returncode == code, (step, done.stderr)
         assert "Traceback" not in done.stderr, step
+
+
+def test_sweeps_and_compare_need_no_extra(small: Path, tmp_path: Path) -> None:
+    def call(arguments: str) -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, "-S", "-m", "electionlab", *arguments.split()]
+        env = {"PYTHONPATH": str(small)}
+        return subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, env=env)
+
+    (tmp_path / "s.toml").write_text('protocol = "bully"\n[over]\nnodes = [3, 5]', encoding="utf-8")
+    for arguments in ("sweep s.toml --trials 50 --plot s.png", "compare bully lease --trials 20"):
+        done = call(arguments)
+        assert done.returncode == 0, done.stderr
+    # A Parquet file does need one, and the sweep says so before it starts a journal.
+    assert "electionlab[parquet]" in call("sweep s.toml --out s.parquet").stderr
+    assert {path.name for path in tmp_path.iterdir()} == {"s.toml", "s.png"}
 
 
 def test_the_command_line_names_a_missing_library_in_one_line(like_a_browser: Path) -> None:

@@ -16,8 +16,6 @@ import pytest
 import electionlab as el
 from electionlab import actions
 
-pytestmark = pytest.mark.slow
-
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs/guides/cpp.md").read_text(encoding="utf-8")
 MORE_TARGETS = """

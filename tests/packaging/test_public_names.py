@@ -159,7 +159,6 @@ def _node() -> str:
     return shutil.which("node") or str(files("playwright") / "driver/node")
 
 
-@pytest.mark.slow
 def test_pyright_accepts_a_script_that_runs(tmp_path: Path) -> None:
     (tmp_path / "electionlab").symlink_to(PACKAGE)
     (tmp_path / "script.py").write_text(

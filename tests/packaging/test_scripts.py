@@ -1,4 +1,4 @@
-"""The scripts in dev/ on a Mac and on Windows, which stand-ins for `uname` and others imitate."""
+"""The scripts in dev/. Stand-ins for `uname` and others imitate a Mac and Windows."""
 
 from __future__ import annotations
 
@@ -109,6 +109,36 @@ def test_scripts_with_windows_line_endings_repair_themselves(mac: Machine, comma
     result = mac.bash(*command.split())
     assert (result.returncode, result.stderr) == (expected.returncode, expected.stderr)
     assert {path: path.read_bytes() for path in scripts} == scripts
+
+
+@pytest.mark.parametrize(
+    ("source", "error"),
+    [
+        ("int main() { return undeclared; }", "undeclared"),
+        ("int undefined(); int main() { return undefined(); }", "undefined()"),
+        ("#warning new\nint main() {}", None),
+    ],
+)
+def test_a_build_shows_its_steps_and_if_it_fails_the_error_and_the_log(
+    tmp_path: Path, source: str, error: str | None
+) -> None:
+    checkout = Machine(tmp_path).checkout
+    (checkout / "main.cpp").write_text(source, encoding="utf-8")
+    (checkout / "CMakeLists.txt").write_text(
+        "cmake_minimum_required(VERSION 3.22)\nproject(p CXX)\nadd_executable(p main.cpp)",
+        encoding="utf-8",
+    )
+    script = ". dev/setup.sh; cmake -GNinja -B b; with_progress p cmake --build b"
+    result = subprocess.run([BASH, "-c", script], cwd=checkout, capture_output=True, text=True)
+    log = checkout / "build/logs/build-p.log"
+    assert "1 of 2" in result.stdout
+    assert "main.cpp" in log.read_text(encoding="utf-8")
+    if error:
+        assert result.returncode == 1
+        assert error in result.stderr
+        assert str(log) in result.stderr
+    else:
+        assert (result.returncode, result.stderr) == (0, "")
 
 
 def test_git_for_windows_checks_files_out_with_unix_line_endings(tmp_path: Path) -> None:

@@ -1140,7 +1140,7 @@ def test_the_clients_own_wheel_elects_in_an_empty_environment(
     python("hatchling", "build", "--target=wheel", "--directory", tmp_path)
     python("venv", "--without-pip", tmp_path / "empty")
     [wheel] = tmp_path.glob("*-py3-none-any.whl")
-    pins = ROOT / "dev/requirements-test.txt"
+    pins = ROOT / "dev/constraints.txt"
     for server, extra in ((plain_etcd, ""), (plain_zookeeper, "[zookeeper]")):
         python("pip", "--python", tmp_path / "empty", "install", "-qc", pins, f"{wheel}{extra}")
         arguments = lead_arguments(server, new, "echo $ELECTIONLAB_TOKEN")

@@ -17,7 +17,7 @@ from electionlab.tools.test_raft.judge import Judge
 from electionlab.tools.test_raft.process import LimitError, Limits, Process, ProgramError
 from electionlab.tools.test_raft.program import Program
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
+pytestmark = pytest.mark.needs("posix")
 
 LAYOUT = Path(__file__).with_name("course_layout")
 TOY = Path(__file__).with_name("course_toy")

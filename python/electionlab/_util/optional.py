@@ -1,4 +1,4 @@
-"""Checks that optional libraries are installed, such as those of ``electionlab[sweep]``."""
+"""Checks that optional libraries are installed, such as those of ``electionlab[parquet]``."""
 
 import functools
 import importlib
@@ -18,8 +18,7 @@ EXTRAS = {
     "matplotlib": None,
     "pandas": None,
     "pyarrow": "parquet",
-    "scipy": "sweep",
-    "tomli": "sweep",
+    "scipy": None,
 }
 
 

@@ -52,8 +52,8 @@ def _interval_ranks(size: int, level: float) -> tuple[int, int]:
     An index of -1 or ``size`` means that this end lies beyond the sample.
     """
     # The indices are quantiles of a binomial distribution. Compute that distribution by hand, from
-    # the ratios of consecutive terms, because the `advise` command must work without SciPy. Terms
-    # far from its mean are negligible.
+    # the ratios of consecutive terms, because a browser may lack SciPy. Terms far from its mean
+    # are negligible.
     reach = 10 * math.sqrt(size * level * (1 - level)) + 30
     first = max(0, int(size * level - reach))
     k = np.arange(first, min(size, int(size * level + reach)))

@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# Makes a minimal Debian, and runs the README's two commands there as an ordinary user with sudo.
+# They run in the given order, in a clone of the last commit. The script needs root and debootstrap.
+#
+#   sudo bash dev/cross/debian.sh trixie demo test
+set -euo pipefail
+
+if [ $# != 3 ]; then
+    echo "error: give a suite of Debian and the two commands, such as: trixie demo test" >&2
+    exit 1
+fi
+# In namespaces of its own, the script is process 1, and all mounts and processes end with it.
+[ $$ = 1 ] || exec unshare --mount --pid --mount-proc --kill-child "$BASH" "$0" "$@"
+
+checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+# Other users of the host cannot enter this folder, and so cannot reach the new system's sudo.
+folder=$(mktemp -d /var/tmp/electionlab.XXXXXX)
+system=$folder/system
+trap 'umount -qlR "$system" || true; rm -rf --one-file-system "$folder"' EXIT
+umask 022
+mkdir "$system"
+mount --bind -o dev,exec,suid "$system" "$system"
+
+echo "== making a minimal Debian $1"
+debootstrap --variant=minbase --include=ca-certificates,git,sudo "$1" "$system" >"$folder/log" ||
+    { tail "$folder/log" >&2 && exit 1; }
+mount -t proc proc "$system/proc"
+mount -t devpts devpts "$system/dev/pts"
+mount -t tmpfs tmpfs "$system/dev/shm"
+mount -t sysfs -o ro sysfs "$system/sys"
+
+# The new system reaches the network as the host does.
+cp /etc/hosts /etc/resolv.conf "$system/etc"
+cp /etc/ssl/certs/ca-certificates.crt "$system/etc/host-certificates.crt"
+printf '[global]\ncert = /etc/host-certificates.crt\n' >"$system/etc/pip.conf"
+
+git -C "$checkout" bundle create --quiet "$system/srv/electionlab.bundle" HEAD
+chroot "$system" /usr/sbin/useradd --create-home --shell /bin/bash newcomer
+echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >"$system/etc/sudoers.d/newcomer"
+chroot "$system" /usr/sbin/runuser --login newcomer -c "
+    git -c advice.detachedHead=false clone --quiet /srv/electionlab.bundle &&
+    cd electionlab && bash dev/cross/readme_commands.sh $2 $3" </dev/null
