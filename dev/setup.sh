@@ -323,12 +323,17 @@ with sync_playwright() as play: print(play.chromium.executable_path)')
 }
 
 # axe-core finds what makes a page hard to use with a keyboard, a screen reader or weak eyes.
-setup_axe() {
-    local version=4.14.1
-    grep -qs "\"version\": \"$version\"" build/axe/node_modules/axe-core/package.json && return
+# ESLint checks the JavaScript. Its version 9 is the last that runs on Debian 12's Node.js 18.
+setup_npm_packages() {
+    local packages=(axe-core@4.14.1 {eslint,@eslint/js}@9.39.1 eslint-plugin-import@2.32.0
+        globals@16.5.0)
     command -v npm >/dev/null || apt_install npm
-    say "installing from npm: axe-core $version"
-    npm install --silent --no-save --ignore-scripts --prefix "$root/build/axe" "axe-core@$version"
+    at_least 18.18 node --version || fail "ESLint needs Node.js 18.18 or newer"
+    [ "$(cat build/npm/installed 2>/dev/null)" != "${packages[*]}" ] || return 0
+    say "installing from npm: ${packages[*]}"
+    npm install --loglevel error --no-audit --no-fund --no-save --ignore-scripts \
+        --prefix "$root/build/npm" "${packages[@]}"
+    echo "${packages[*]}" >build/npm/installed
 }
 
 has_etcd() { at_least 3.4 etcd --version && at_least 3.4 etcdctl version; }

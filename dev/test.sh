@@ -145,7 +145,9 @@ group_macos() {
 group_browser() {
     install_group docs
     setup_browser
-    setup_axe
+    setup_npm_packages
+    NODE_PATH=$root/build/npm/node_modules build/npm/node_modules/.bin/eslint \
+        --config dev/eslint.config.cjs python/electionlab/debugger/web
     run_pytest -n $((cores + 1)) --dist loadfile tests/browser
 }
 

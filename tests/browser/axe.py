@@ -6,7 +6,7 @@ from playwright.sync_api import Page
 
 from tests.support import ROOT
 
-AXE = ROOT / "build/axe/node_modules/axe-core/axe.min.js"
+AXE = ROOT / "build/npm/node_modules/axe-core/axe.min.js"
 _RUN = """async (options) => {
     // The pages in frames are checked on their own.
     const { violations } = await axe.run(

@@ -10,12 +10,12 @@ from typing import Any
 import electionlab as el
 from electionlab import _core
 from electionlab.debugger import Session
-from electionlab.debugger.page import FOLDER
+from electionlab.debugger.page import module_body
 from tests.python.protocols.golden import GOLDEN, golden_clusters
 
 #: Defines `replies(bytes, json)`. It opens each run in a module, and sends it the run's requests.
 DRIVER = (
-    (FOLDER / "engine.js").read_text(encoding="utf-8")
+    module_body("engine")
     + """
 async function replies(bytes, json) {
     const engine = await Engine.start(await WebAssembly.compile(bytes));

@@ -8,6 +8,7 @@ import gzip
 import hashlib
 import html
 import json
+import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal, cast, get_args
@@ -20,15 +21,15 @@ from electionlab.traces.trace import Trace
 FOLDER = Path(__file__).parent / "web"
 #: The simulation engine, compiled to WebAssembly by ``dev/generate.sh wasm``.
 ENGINE = FOLDER / "engine.wasm.gz"
-#: The names of the JavaScript source files. They are concatenated in this order to form the page's
-#: script.
+#: The JavaScript modules, in the order in which the page's script joins them. A module must come
+#: after those that it needs while it loads, such as the module of a base class.
 SCRIPTS = (
     "elements", "about", "sources", "cells", "marks", "layout", "animation", "sentences",
     "standing", "simple_ring", "key", "simple", "ring", "space_time", "log", "inspector", "beside",
     "menus", "page", "frame", "engine", "address", "saved",
 )  # fmt: skip
-#: The files that only a page with its own data needs, such as the playground.
-DATA_SCRIPTS = ("histogram", "controls", "playground", "homework", "article")
+#: The files that only the widget and pages with their own data need, such as the playground.
+DATA_SCRIPTS = ("histogram", "controls", "playground", "homework", "article", "widget")
 STYLES = ("simple", "full", "cells", "playground", "article")
 View = Literal["simple", "full"]
 
@@ -70,13 +71,31 @@ class SavedRun:
         return "its protocol was loaded from a library" if protocol.get("library") else ""
 
 
+def module_body(name: str, joined: Sequence[str] = ()) -> str:
+    """Returns a JavaScript module without its imports and named exports.
+
+    The result shares one scope with the modules in ``joined``, so it can import only from them, and
+    it cannot rename anything. A default export stays, because the notebook's widget needs it.
+    """
+    text = (FOLDER / f"{name}.js").read_text(encoding="utf-8")
+    names, files = r"\s*\w+(,\s*\w+)*,?\s*", "|".join(joined)
+    text = re.sub(rf'^import \{{{names}\}} from "\./({files})\.js";', "", text, flags=re.M)
+    text = re.sub(r"^export (?=(async|class|const|function|let)\b)", "", text, flags=re.M)
+    left = re.search(r"^ *(import|export(?! default ))[ {*][^;]*", text, re.M)
+    assert not left, (
+        f'{name}.js: cannot join `{left[0]}`. Write `import {{ a, b }} from "./file.js";` with a '
+        "file of the same page (see SCRIPTS), and write `export` in front of a declaration."
+    )
+    return text
+
+
 def script(*, with_data: bool = True) -> str:
     """Returns the page's JavaScript module, joined from its source files.
 
     It leaves out indentation and lines of comments, which are a quarter of the text.
     """
     names = (*SCRIPTS, *DATA_SCRIPTS) if with_data else SCRIPTS
-    texts = [(FOLDER / f"{name}.js").read_text(encoding="utf-8") for name in names]
+    texts = [module_body(name, names) for name in names]
     if with_data:
         texts.insert(len(SCRIPTS), "/* data */")  # "save as HTML" drops the files after this mark
     text = "\n".join(texts)

@@ -5,7 +5,7 @@
 // of messages, disks and memories, with null for no node. A label is a whole number or a text.
 // A number that JavaScript cannot represent exactly travels as text, in both directions.
 
-class About {
+export class About {
     // `facts` are those of `about` in snapshot.cpp, and the session's appearance.
     constructor(facts) {
         Object.assign(this, facts);
@@ -84,7 +84,7 @@ class About {
 }
 
 // The path of a link from p to q. A directed link has an arrowhead of this size in its middle.
-function linkPath(p, q, arrowhead) {
+export function linkPath(p, q, arrowhead) {
     const length = Math.hypot(q.x - p.x, q.y - p.y) || 1;
     const x = (arrowhead * (q.x - p.x)) / length, y = (arrowhead * (q.y - p.y)) / length;
     const tip = { x: (p.x + q.x + x) / 2, y: (p.y + q.y + y) / 2 };

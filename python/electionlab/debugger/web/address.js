@@ -4,14 +4,17 @@
 // 480 ms. With &play, it plays on from there. Anybody can write an address, so its size and the
 // work that it can cause are limited, and its actions go through the same request as clicks.
 
+import { clip, pendingIn } from "./elements.js";
+
 const ADDRESS_LIMITS = { characters: 30_000, actions: 100, events: 20_000, bookmarks: 500,
     pending: 2000, work: 3e6 };
 const STRIDE = 1000; // events
 
 // Leaves readable those signs that are safe in a link and that do not separate its parts.
-const encoded = (text) => encodeURIComponent(text).replaceAll("%2C", ",").replaceAll("%3A", ":");
+export const encoded = (text) =>
+    encodeURIComponent(text).replaceAll("%2C", ",").replaceAll("%3A", ":");
 
-class Address {
+export class Address {
     constructor(hash) {
         this.problems = []; // sentences about the parts that could not be used
         if (hash.length > ADDRESS_LIMITS.characters) {
@@ -182,7 +185,7 @@ class Replay {
 // The last event that an address may name.
 const lastEventOf = (source) => source.givenEvents + (source.readOnly ? 0 : ADDRESS_LIMITS.events);
 
-function numberIn(text, low, high, whole) {
+export function numberIn(text, low, high, whole) {
     const fits = (whole ? /^\d+$/ : /^\d+(\.\d+)?$/).test(text) && text >= low && text <= high;
     return fits ? Number(text) : undefined;
 }
@@ -215,7 +218,7 @@ function addressOf(frame, settings) {
 }
 
 // Keeps the address of a page up to date, and returns the function that does it.
-function keepAddress(frame, settings) {
+export function keepAddress(frame, settings) {
     let described = true, own = location.hash;
     const update = () => {
         if (location.hash !== own) return undefined; // the page is about to load another address

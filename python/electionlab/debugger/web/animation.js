@@ -5,6 +5,11 @@
 // own clock, in seconds. It runs fast through silence and slowly through an election, and it leaves
 // enough time to read every sentence.
 
+import { configurationOf, isJoint, membershipOf, votersOf } from "./cells.js";
+import { FAR_MS, bisect, clip, patched } from "./elements.js";
+import { isRoutine } from "./marks.js";
+import { sentencesOf } from "./sentences.js";
+
 // Seconds of animation per simulated millisecond, if a message takes TYPICAL_FLIGHT_MS to arrive.
 const PACE = { silence: 0.0135, routine: 0.045, election: 0.25 };
 const TYPICAL_FLIGHT_MS = 7.5;
@@ -13,9 +18,9 @@ const readingTime = (text) => Math.max(2.5, 0.8 + text.split(/\s+/).length / 3.6
 // Periodic timers. They are not timeouts, so the ring shows no countdown for them.
 const PERIODIC = new Set(["heartbeat", "retry", "ask", "beat", "ping", "tick", "alive", "period",
     "keep_alive", "notification", "poll", "observe", "transfer", "round"]);
-const isTimeout = (timer) => !PERIODIC.has(timer.split(" ")[0]);
+export const isTimeout = (timer) => !PERIODIC.has(timer.split(" ")[0]);
 
-class RunAnimation {
+export class RunAnimation {
     constructor(about, bookmarks, freeFrom) {
         this.about = about;
         this.bookmarks = bookmarks; // a teacher's sentences, each attached to an event
@@ -343,17 +348,17 @@ const ease = (x) => {
 
 const readsOf = (node) => node?.memory?.reads ?? node?.memory?.extensions?.reads ?? null;
 
-const majorityOf = (voters) => (voters.length >> 1) + 1;
+export const majorityOf = (voters) => (voters.length >> 1) + 1;
 
 // The epoch that is written into a member, such as "term 2", or "" if its values say more.
-function epochShown({ epoch, epoch_text: text = String(epoch), values = [] }, about) {
+export function epochShown({ epoch, epoch_text: text = String(epoch), values = [] }, about) {
     const isValue = text !== String(epoch) && values.some((value) => value.text === text);
     return Number(epoch) > 0 && !isValue && about.quorum_kind !== "service"
         ? `${about.epoch_word} ${text}` : "";
 }
 
 // The two sides of a network that is split in two, or null. A service may be on neither side.
-function sidesOf(cuts, about) {
+export function sidesOf(cuts, about) {
     const cut = new Set(cuts), touched = new Set(cuts.flatMap((pair) => pair.split(" ")));
     const all = about.labels.map((_, i) => i + 1)
         .filter((n) => n <= about.members || touched.has(String(n)));

@@ -1,6 +1,18 @@
 // The live figures of an article. Each has one slider, and shows a run or a distribution for its
 // position. dev/generate/articles.py writes their data. A notebook's sliders use the same figure.
 
+import { About, linkPath } from "./about.js";
+import { RunAnimation } from "./animation.js";
+import { control, sliderControl } from "./controls.js";
+import { clear, clip, draw, make } from "./elements.js";
+import { Frame } from "./frame.js";
+import { Histogram, TrialRunner } from "./histogram.js";
+import { drawSign, widthOf } from "./marks.js";
+import { PAGE_KINDS } from "./saved.js";
+import { capital, count, listed } from "./sentences.js";
+import { ICONS, homeLink } from "./simple.js";
+import { SimpleRing } from "./simple_ring.js";
+
 // A run that ends at a given time. The article explains it, so it needs no time for sentences.
 class Excerpt extends RunAnimation {
     // Simulates the run that the first line of a trace file describes. With `by_hand`, the engine
@@ -49,7 +61,7 @@ class Excerpt extends RunAnimation {
     }
 
     // The life of a write, from the start of its job to its arrival at the resource.
-    writeOf({ step, node, peer, message, time_ns: ns, fields: { token, takeover } }, reply) {
+    writeOf({ node, peer, message, time_ns: ns, fields: { token, takeover } }, reply) {
         const sends = this.rows.filter((row) => row.kind === "send"), { states } = this;
         const sent = sends.find((row) => row.message === message).step;
         const works = (i) => "write" in states[i].nodes[peer].timers;
@@ -311,7 +323,7 @@ class RunFigure {
 }
 
 // The widget of `el.classroom.sliders`, whose runs come from the kernel. Returns its clean-up.
-function showSliders(root, source, model) {
+export function showSliders(root, source, model) {
     const frame = new Frame(root, [{ source }], null), positions = [...model.get("first")];
     const box = make("figure", { class: "el-run-figure" });
     const figure = new RunFigure(box, null, frame);

@@ -1,7 +1,11 @@
 // Another branch beside the one that is shown: its ring, what differs, and both logs since they
 // diverged.
 
-class BranchComparison extends Pane {
+import { clear, make, ms, words } from "./elements.js";
+import { fieldName } from "./inspector.js";
+import { Pane, Ring } from "./ring.js";
+
+export class BranchComparison extends Pane {
     constructor(page) {
         super(page);
         this.other = null;

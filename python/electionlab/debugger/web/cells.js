@@ -1,36 +1,39 @@
 // Replicated logs as rows of coloured cells, with the controls that add to them. Both views use it.
 
+import { make, put } from "./elements.js";
+
 const NEWEST_CELLS = 8, MAX_CELLS = 40;
 // The command that gives a node each kind of membership.
 const MEMBERSHIP_COMMANDS =
     { voter: "AddVoter", learner: "AddLearner", "not a member": "RemoveMember" };
 
 // A node's latest configuration, or undefined if the protocol's members are fixed.
-const configurationOf = ({ disk }) => (disk.election ?? disk).configurations?.at?.(-1)?.members;
+export const configurationOf = ({ disk }) =>
+    (disk.election ?? disk).configurations?.at?.(-1)?.members;
 
 // The configuration in the newest log, which is normally the leader's.
-function newestConfiguration({ nodes }) {
+export function newestConfiguration({ nodes }) {
     const term = (node) => node.log.at(-1)?.term ?? 0;
     const [newest] = Object.values(nodes).filter((node) => node.log && configurationOf(node))
         .sort((a, b) => term(b) - term(a) || b.log.length - a.log.length);
     return newest && configurationOf(newest);
 }
 
-const isJoint = (configuration) => configuration?.old_voters.length > 0;
+export const isJoint = (configuration) => configuration?.old_voters.length > 0;
 
 // The ids of the voters.
-const votersOf = (configuration, about) => (configuration
+export const votersOf = (configuration, about) => (configuration
     ? [...new Set([...configuration.old_voters, ...configuration.voters])].map((v) => about.id(v))
     : about.voters ?? Array.from({ length: about.members }, (_, i) => i + 1));
 
-function membershipOf(n, snapshot, about) {
+export function membershipOf(n, snapshot, about) {
     const configuration = snapshot.nodes[n].log && newestConfiguration(snapshot);
     if (!configuration || votersOf(configuration, about).includes(n)) return "voter";
     return configuration.learners.includes(about.label(n)) ? "learner" : "not a member";
 }
 
 // Such as "2 of 3", or "2 of 3 and 3 of 5" in a joint configuration.
-function quorumOf(configuration, about) {
+export function quorumOf(configuration, about) {
     if (!configuration) return `${about.quorum} of ${votersOf(configuration, about).length}`;
     return [configuration.old_voters, configuration.voters].filter(({ length }) => length)
         .map(({ length }) => `${(length >> 1) + 1} of ${length}`).join(" and ");
@@ -54,7 +57,7 @@ function shownIndexes(logs) {
     });
 }
 
-class LogCells {
+export class LogCells {
     // `act` performs an action at the moment on screen. It is null in a replay.
     constructor(about, act) {
         this.about = about;

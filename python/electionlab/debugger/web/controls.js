@@ -1,16 +1,18 @@
 // The controls of the playground. Each takes a title, its value, and `change(value)`.
 
-const control = (title, shown, ...below) => make("div", { class: "el-control" },
+import { clip, make } from "./elements.js";
+
+export const control = (title, shown, ...below) => make("div", { class: "el-control" },
     make("div", { class: "el-control-head" }, make("span", { text: title }), shown), ...below);
 
 // `choices` are [value, text].
-const menuControl = (title, choices, value, change) => control(title, null,
+export const menuControl = (title, choices, value, change) => control(title, null,
     make("select", { "aria-label": title, onchange: (e) => change(e.target.value) },
         ...choices.map(([own, text]) =>
             make("option", { value: own, text, selected: own === value }))));
 
 // A slider over a list of values. `words(value)` is the text beside it.
-function sliderControl(title, values, words, value, change) {
+export function sliderControl(title, values, words, value, change) {
     const shown = make("b", {}), slider = make("input", { type: "range", min: 0,
         max: values.length - 1, value: values.indexOf(value), "aria-label": title,
         disabled: values.length < 2, oninput: () => {
@@ -26,7 +28,7 @@ function sliderControl(title, values, words, value, change) {
 }
 
 // A range of milliseconds, with two handles to drag and two numbers to type.
-function rangeControl(title, [least, most], value, change) {
+export function rangeControl(title, [least, most], value, change) {
     const range = [...value];
     const input = (type, end) => make("input", { type, min: least, max: most, value: range[end],
         "aria-label": `${title}, ${end ? "longest" : "shortest"}` +
@@ -50,11 +52,11 @@ function rangeControl(title, [least, most], value, change) {
     return control(title, make("span", {}, numbers[0], " to ", numbers[1], " ms"), track);
 }
 
-const MAX_SEED = 2n ** 63n - 1n;
-const seedIn = (text) => (/^\d{1,19}$/.test(text) && BigInt(text) <= MAX_SEED ? BigInt(text)
+export const MAX_SEED = 2n ** 63n - 1n;
+export const seedIn = (text) => (/^\d{1,19}$/.test(text) && BigInt(text) <= MAX_SEED ? BigInt(text)
     : undefined);
 
-function seedControl(title, value, change) {
+export function seedControl(title, value, change) {
     const set = (seed) => {
         field.value = value = seed;
         change(seed);

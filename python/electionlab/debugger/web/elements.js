@@ -1,13 +1,10 @@
-// The debugger's page is one module. Python joins these files in the order in which `page.py` names
-// them, so a file uses what the files before it define. There is no bundler and nothing to install.
-//
-// This file has the helpers that build elements and format numbers. All text from a run goes
-// through textContent or through attributes that cannot run anything.
+// The helpers that build elements and format numbers. All text from a run goes through textContent
+// or through attributes that cannot run anything.
 
-const SVG_NS = "http://www.w3.org/2000/svg";
-const FAR_MS = 1e7; // an event that is further away only happens if the user triggers it
+export const SVG_NS = "http://www.w3.org/2000/svg";
+export const FAR_MS = 1e7; // an event that is further away only happens if the user triggers it
 
-function put(element, attributes, children) {
+export function put(element, attributes, children) {
     for (const [name, value] of Object.entries(attributes || {})) {
         if (value === null || value === undefined || value === false) continue;
         if (name === "text") element.textContent = value;
@@ -17,22 +14,23 @@ function put(element, attributes, children) {
     for (const child of children) if (child !== null && child !== undefined) element.append(child);
     return element;
 }
-const make = (tag, attributes, ...children) => put(document.createElement(tag), attributes,
+export const make = (tag, attributes, ...children) => put(document.createElement(tag), attributes,
     children);
-const draw = (tag, attributes, ...children) =>
+export const draw = (tag, attributes, ...children) =>
     put(document.createElementNS(SVG_NS, tag), attributes, children);
 
-function clear(element, ...children) {
+export function clear(element, ...children) {
     element.replaceChildren(...children.filter((child) => child));
 }
 
-const ms = (value) => (value === null || value === undefined ? "?" : `${value.toFixed(3)} ms`);
+export const ms = (value) =>
+    (value === null || value === undefined ? "?" : `${value.toFixed(3)} ms`);
 // Milliseconds below one second, and seconds above.
-const brief = (value) => (value < 999.95 ? `${value.toFixed(1)} ms`
+export const brief = (value) => (value < 999.95 ? `${value.toFixed(1)} ms`
     : `${(value / 1000).toFixed(2)} s`);
-const clip = (value, low, high) => Math.min(Math.max(value, low), high);
+export const clip = (value, low, high) => Math.min(Math.max(value, low), high);
 
-function words(value) {
+export function words(value) {
     if (value === null || value === undefined) return "–";
     if (Array.isArray(value)) return value.length ? `[${value.map(words).join(", ")}]` : "[]";
     if (typeof value === "object") {
@@ -42,7 +40,7 @@ function words(value) {
 }
 
 // Position of the first item for which `after` holds, in a sorted list.
-function bisect(size, after) {
+export function bisect(size, after) {
     let low = 0, high = size;
     while (low < high) {
         const middle = (low + high) >> 1;
@@ -53,7 +51,7 @@ function bisect(size, after) {
 }
 
 // Applies a diff, in the format of `difference` in snapshot.cpp, and returns the new tree.
-function patched(before, change) {
+export function patched(before, change) {
     const after = { ...before, ...(change["="] || {}) };
     for (const key of change["-"] || []) delete after[key];
     for (const [key, inner] of Object.entries(change["~"] || {})) {
@@ -62,7 +60,7 @@ function patched(before, change) {
     return after;
 }
 
-function download(name, text, type) {
+export function download(name, text, type) {
     const address = URL.createObjectURL(new Blob([text], { type }));
     const link = make("a", { href: address, download: name });
     document.body.append(link);
@@ -72,6 +70,6 @@ function download(name, text, type) {
 }
 
 // The number of messages, timers and other events that are pending in a state.
-const pendingIn = (state) => Object.keys(state.pending).length;
+export const pendingIn = (state) => Object.keys(state.pending).length;
 
-const family = (about) => about.protocol.replace(/_with_workload$/, "");
+export const family = (about) => about.protocol.replace(/_with_workload$/, "");

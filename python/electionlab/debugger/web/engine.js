@@ -1,22 +1,6 @@
 // The C++ engine as WebAssembly. cpp/bindings/wasm/entry.cpp is the other half.
 
-// Returns the JSON text that Python's `canonical_json` gives, with sorted keys. A BigInt, such as a
-// 63-bit seed, is written as a number.
-function canonicalJson(value) {
-    if (Array.isArray(value)) return `[${value.map(canonicalJson)}]`;
-    if (value !== null && typeof value === "object") {
-        const keys = Object.keys(value).filter((key) => value[key] !== undefined).sort();
-        return `{${keys.map((key) => `${canonicalJson(key)}:${canonicalJson(value[key])}`)}}`;
-    }
-    if (typeof value === "bigint") return String(value);
-    if (typeof value === "number" && value && Math.abs(value) < 1e-4) {
-        return value.toExponential().replace(/e-(\d)$/, "e-0$1");
-    }
-    return JSON.stringify(value).replace(/[\u0080-\uffff]/g,
-        (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
-class Engine {
+export class Engine {
     // Each instance holds one session.
     static async start(module) {
         const engine = new Engine(), imports = {};

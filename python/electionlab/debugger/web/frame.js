@@ -1,6 +1,10 @@
 // The frame around a view, which handles the theme and the size of the text.
 
-class Frame {
+import { clear, make } from "./elements.js";
+import { Page } from "./page.js";
+import { SimpleView } from "./simple.js";
+
+export class Frame {
     // `chapters` are {title, source}. The view fills `stage`, and the theme applies to `root`.
     constructor(root, chapters, height, stage = root) {
         this.root = root;
@@ -84,26 +88,3 @@ class Frame {
         this.view.render();
     }
 }
-
-// --- the notebook's widget -----------------------------------------------------------------------
-
-function render({ model, el }) {
-    const root = make("div", {}), source = new KernelSource(model);
-    const fail = (error) => { root.textContent = `The debugger failed: ${error}`; };
-    el.append(root);
-    if (model.get("controls")) return showSliders(root, source, model);
-    if (model.get("shows_page")) {
-        // The kernel sends a whole page, whose engine then runs in the browser.
-        const shown = source.ask({ do: "page" }).then(({ text }) => showPage(root,
-            new SavedPage(new DOMParser().parseFromString(text, "text/html")), null)).catch(fail);
-        return async () => {
-            source.close();
-            (await shown)?.close();
-        };
-    }
-    const frame = new Frame(root, [{ title: model.get("title"), source }], model.get("heights"));
-    frame.open(model.get("view")).catch(fail);
-    return () => frame.close();
-}
-
-export default { render };

@@ -1,8 +1,12 @@
 // Shows the fields of a node's state, and the list of pending events.
 
+import { brief, clear, make, ms, words } from "./elements.js";
+import { shownValues } from "./marks.js";
+import { Pane, epochOf, roleOf, timeLeft } from "./ring.js";
+
 // A table cell with a name such as "extensions.pre_candidate", which may wrap after a dot or an
 // underscore.
-const fieldName = (path) =>
+export const fieldName = (path) =>
     make("td", {}, ...path.split(/(?<=[._])/).flatMap((part) => [part, make("wbr", {})]));
 
 // The values that a node's protocol declares. The ring counts votes out of all voters, so the count
@@ -12,10 +16,10 @@ const valuesOf = (node) => shownValues(node).map(({ name, text }) => `${name} ${
     .join(" · ");
 
 // Such as "VoteReply(term 2, granted true)".
-const contentOf = ({ message_kind: kind, fields }) =>
+export const contentOf = ({ message_kind: kind, fields }) =>
     kind + (Object.keys(fields ?? {}).length ? `(${words(fields)})` : "");
 
-class Inspector extends Pane {
+export class Inspector extends Pane {
     constructor(page) {
         super(page);
         this.inspected = page.source.inspected;

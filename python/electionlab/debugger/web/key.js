@@ -1,5 +1,10 @@
 // The key to the signs of the picture. It lists only those that occur in the run.
 
+import { isTimeout } from "./animation.js";
+import { clear, draw, make } from "./elements.js";
+import { NODE } from "./layout.js";
+import { CRASH_MARK, arc, drawClient, drawSeats, drawSign, isRoutine, runsOut } from "./marks.js";
+
 const MEANINGS = {
     ask: "A request", yes: "An answer that agrees", no: "An answer that refuses",
     entries: "Data to store", lead: "An announcement", beat: "A heartbeat: “I am alive.”",
@@ -7,7 +12,7 @@ const MEANINGS = {
 };
 
 // Returns the key as an element.
-function keyOf({ about, rows, states, reads, waits }) {
+export function keyOf({ about, rows, states, reads, waits }) {
     const nodes = [...new Set(states.flatMap((state) => Object.values(state.nodes)))];
     const values = nodes.flatMap((node) => node.values ?? []);
     const items = values.flatMap((value) => value.items ?? []);
@@ -57,7 +62,7 @@ function keyOf({ about, rows, states, reads, waits }) {
 }
 
 // The button that opens the key in the simple view, and the panel that holds it.
-class KeyPanel {
+export class KeyPanel {
     constructor(view) {
         this.view = view;
         this.root = make("aside", { class: "el-key-panel", hidden: true, tabindex: 0,

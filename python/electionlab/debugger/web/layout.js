@@ -1,15 +1,19 @@
 // Decides where the nodes, their words and the services go, so that none covers another.
 
-const NODE = { body: 32, votes: 37, timer: 39, outer: 46, reach: 50 };
-const WORDS = { font: 14, line: 1.2, widest: 132 };
+import { clip } from "./elements.js";
+
+export const NODE = { body: 32, votes: 37, timer: 39, outer: 46, reach: 50 };
+export const WORDS = { font: 14, line: 1.2, widest: 132 };
 const MAX_WITH_WORDS = 15; // at more nodes, words would be too small to read
 const RADIUS = 145, DRIFT = 9; // the sides of a partition drift apart by twice DRIFT
 const MARGIN = DRIFT + 5; // words drift further than their node, and they have an outline
 
-const apart = (a, b) => Math.abs(a.x - b.x) >= a.rx + b.rx || Math.abs(a.y - b.y) >= a.ry + b.ry;
-const between = (p, q, share) => ({ x: p.x + share * (q.x - p.x), y: p.y + share * (q.y - p.y) });
+export const apart = (a, b) =>
+    Math.abs(a.x - b.x) >= a.rx + b.rx || Math.abs(a.y - b.y) >= a.ry + b.ry;
+export const between = (p, q, share) =>
+    ({ x: p.x + share * (q.x - p.x), y: p.y + share * (q.y - p.y) });
 
-class Layout {
+export class Layout {
     // `space` has the most lines and the widest line of a member, and the height of each service.
     constructor(about, space, maxScale) {
         Object.assign(this, { about, space });

@@ -1,6 +1,9 @@
 // The event log. Only the visible rows are drawn, and rows are fetched in chunks as needed.
 
-class Log extends Pane {
+import { bisect, clear, clip, make } from "./elements.js";
+import { Pane } from "./ring.js";
+
+export class Log extends Pane {
     constructor(page) {
         super(page);
         this.chunks = new Map();

@@ -1,7 +1,9 @@
 // The marks that the picture of a run is made of: messages, arcs, and the boxes of services.
 
+import { clear, clip, draw, put } from "./elements.js";
+
 // The symbol of each sign that a protocol can give a message. It repeats the meaning of the colour.
-const SIGNS = {
+export const SIGNS = {
     beat: { r: 5 }, ack: { r: 2.6 },
     ask: { r: 10, mark: "M-5.5-3.8h11v7.6h-11zl5.5 4.6 5.5-4.6" }, // an envelope
     entries: { r: 10, isSquare: true, mark: "M-5 0h10M0-5v10" },
@@ -9,26 +11,26 @@ const SIGNS = {
     no: { r: 10, isSquare: true, mark: "M-5.5 0h11" }, // a cross would look like a crash
     lead: { r: 11, mark: "M-5.5 3.5v-6l3 3 2.5-5 2.5 5 3-3v6z" }, // a crown
 };
-const isRoutine = (sign) => sign === "beat" || sign === "ack";
+export const isRoutine = (sign) => sign === "beat" || sign === "ack";
 
 // An estimate that is large enough for wide fonts, because measuring would slow every frame down.
-function widthOf(text, size) {
+export function widthOf(text, size) {
     const some = (letters) => text.match(letters)?.length ?? 0;
     return size * (0.68 * text.length - 0.3 * some(/[ .,:()ijlrtfI]/g) + 0.12 * some(/[A-Z#]/g) +
         0.35 * some(/[…mwMW]|\p{Ideo}/gu));
 }
 // The largest font size, up to `maxSize`, at which a text fits into a width.
-const fitting = (text, width, maxSize) => Math.min(maxSize, width / (widthOf(text, 1) || 1));
+export const fitting = (text, width, maxSize) => Math.min(maxSize, width / (widthOf(text, 1) || 1));
 const shortened = (text, maxLength) =>
     (text.length > maxLength ? `${text.slice(0, maxLength - 1)}…` : text);
 
-const LABEL = { font: 13, letters: 24, height: 22 };
-const labelWidth = (label) =>
+export const LABEL = { font: 13, letters: 24, height: 22 };
+export const labelWidth = (label) =>
     Math.max(widthOf(shortened(label, LABEL.letters), LABEL.font) + 12, LABEL.height);
 
 // Returns the shapes of a message around (0, 0), for a group of the classes "el-message" and
 // "el-says-" + sign. Routine messages stay dots, even if they have a label.
-function drawSign(sign, label = "") {
+export function drawSign(sign, label = "") {
     const { r, isSquare, mark } = SIGNS[sign], hasLabel = label && !isRoutine(sign);
     const [width, height] = hasLabel ? [labelWidth(label), LABEL.height] : [2 * r, 2 * r];
     const shape = draw("rect", { class: "shape", x: -width / 2, y: -height / 2, width, height,
@@ -38,7 +40,7 @@ function drawSign(sign, label = "") {
 }
 
 // Returns the path of an arc. `from` and `to` are fractions of a turn, clockwise from the top.
-function arc(radius, from, to) {
+export function arc(radius, from, to) {
     const end = Math.min(to, from + 0.9999);
     return end - from < 0.001 ? "" : `M${onArc(radius, from)}A${radius} ${radius} 0 ` +
         `${end - from > 0.5 ? 1 : 0} 1 ${onArc(radius, end)}`;
@@ -47,7 +49,7 @@ const onArc = (radius, share) => `${(radius * Math.sin(2 * Math.PI * share)).toF
     `${(-radius * Math.cos(2 * Math.PI * share)).toFixed(2)}`;
 
 // Returns one segment for each voter, and a notch after as many as are needed.
-function drawSeats(radius, { voters, yes, no, needed }) {
+export function drawSeats(radius, { voters, yes, no, needed }) {
     const seats = Array.from({ length: voters }, (_, k) => draw("path", {
         d: arc(radius, (k + 0.04) / voters, (k + 0.96) / voters),
         class: `el-seat ${k < yes ? "el-yes" : k >= voters - no ? "el-no" : ""}` }));
@@ -55,25 +57,26 @@ function drawSeats(radius, { voters, yes, no, needed }) {
     return needed ? [...seats, draw("path", { class: "el-quorum", d: notch })] : seats;
 }
 
-const CRASH_MARK = "M20-30l12 12m0-12l-12 12";
-const drawClient = () => [draw("circle", { cy: -9, r: 7.5 }),
+export const CRASH_MARK = "M20-30l12 12m0-12l-12 12";
+export const drawClient = () => [draw("circle", { cy: -9, r: 7.5 }),
     draw("path", { d: "M-13 13a13 13 0 0 1 26 0z" })];
 
 // How much is left of a value that runs out, from 0 to 1.
-const shareLeft = ({ until_ms: until, total_ms: total }, t) => clip((until - t) / total, 0, 1);
-const runsOut = (value) => value.total_ms > 0;
+export const shareLeft = ({ until_ms: until, total_ms: total }, t) =>
+    clip((until - t) / total, 0, 1);
+export const runsOut = (value) => value.total_ms > 0;
 
 // A line of text in which the name of a value is light and the value is bold.
-const drawValue = (name, text, attributes) => draw("text", attributes,
+export const drawValue = (name, text, attributes) => draw("text", attributes,
     name ? draw("tspan", { class: "el-of", text: `${name} ` }) : null, text);
 
 // The values that a node declares, with accepted stale writes in red.
-const shownValues = ({ values = [] }) =>
+export const shownValues = ({ values = [] }) =>
     values.map((value) => (value.name === "stale writes" ? { ...value, look: "el-bad" } : value));
 
 // The box of a service or a resource, with the values that it declares. (0, 0) is the middle of
 // the lower edge.
-class ServiceBox {
+export class ServiceBox {
     static HEAD = 30;
     static MAX_ITEMS = 9;
 

@@ -1,5 +1,9 @@
 // The menus of the toolbar, and those with the actions on a node or a message.
 
+import { clip, make } from "./elements.js";
+import { keyOf } from "./key.js";
+import { Pane } from "./ring.js";
+
 const SPEEDS = [1, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]; // simulated ms per second
 
 // Parses the user's input as a number, a boolean or a list if possible, and otherwise as text. The
@@ -26,7 +30,7 @@ function typedFields(text) {
     }));
 }
 
-class Menus extends Pane {
+export class Menus extends Pane {
     // An item is an element, or [label, action, options]. `key` is the key with the same effect.
     entry(item) {
         if (!Array.isArray(item)) return item;

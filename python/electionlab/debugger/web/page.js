@@ -1,5 +1,17 @@
 // The full view: every event, every field, every fault, and branches side by side.
 
+import { About } from "./about.js";
+import { BranchComparison } from "./beside.js";
+import { LogCells, newestConfiguration, quorumOf } from "./cells.js";
+import { SVG_NS, clear, clip, download, draw, make, ms, put, words } from "./elements.js";
+import { Inspector, contentOf } from "./inspector.js";
+import { Log } from "./log.js";
+import { Menus } from "./menus.js";
+import { Ring } from "./ring.js";
+import { ICONS, SimpleView, iconButton } from "./simple.js";
+import { Diagram } from "./space_time.js";
+import { showStanding } from "./standing.js";
+
 // The panes lie side by side in a page of at least this size in em, and behind tabs otherwise.
 const ROOM_FOR_ALL_PANES = { width: 78, height: 40 };
 // An SVG file has no style sheet, so these properties are written into its elements.
@@ -7,7 +19,7 @@ const SVG_PROPERTIES = ["display", "visibility", "opacity", "fill", "fill-opacit
     "stroke-width", "stroke-dasharray", "stroke-linecap", "stroke-linejoin", "paint-order",
     "font-size", "font-weight", "text-anchor"];
 
-class Page {
+export class Page {
     constructor(root, source, frame) {
         this.root = root;
         this.source = source;

@@ -1,6 +1,16 @@
 // The playground: controls for the cluster, one run in the usual views, and a histogram of many.
 // classroom/playgrounds.py writes its data, and says what the entries mean.
 
+import { Address, keepAddress, numberIn } from "./address.js";
+import {
+    MAX_SEED, control, menuControl, rangeControl, seedControl, seedIn, sliderControl,
+} from "./controls.js";
+import { clear, make } from "./elements.js";
+import { Frame } from "./frame.js";
+import { Histogram, MEASURES, TRIALS, TrialRunner, counted, duration } from "./histogram.js";
+import { NewRunSource, PAGE_KINDS, SavedSource } from "./saved.js";
+import { homeLink } from "./simple.js";
+
 const LOSS_PERCENT = [0, 1, 2, 3, 5, 7, 10, 15, 20, 25, 30, 40, 50, 60, 70, 80, 90];
 const DELAY_MS = [1, 200];
 const WARM_UP_MS = 300;
@@ -26,7 +36,7 @@ function pythonOf(value) {
 const keywords = (values) =>
     Object.entries(values).map(([name, value]) => `${name}=${pythonOf(value)}`);
 
-class Playground {
+export class Playground {
     // `address` is null in a notebook, because the address then belongs to Jupyter.
     constructor(root, page, data, address) {
         Object.assign(this, { root, page, data, address });

@@ -1,5 +1,11 @@
 // A saved page: the runs and the engine that are embedded in it. page.py writes the file.
 
+import { Address, keepAddress } from "./address.js";
+import { make, pendingIn } from "./elements.js";
+import { Engine } from "./engine.js";
+import { Frame } from "./frame.js";
+import { Recording } from "./sources.js";
+
 function unpacked(script) {
     const text = atob(script.textContent), bytes = new Uint8Array(text.length);
     for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
@@ -14,7 +20,7 @@ async function packed(text) {
 
 // Returns the SHA-256 hash (FIPS 180-4) of a text as hex digits. Browsers have `crypto.subtle`, but
 // not for a page that a teacher serves to the class over plain http://.
-function sha256(text) {
+export function sha256(text) {
     const primes = [];
     for (let n = 2; primes.length < 64; n++) if (primes.every((p) => n % p)) primes.push(n);
     const fraction = (x) => ((x - Math.floor(x)) * 2 ** 32) | 0;
@@ -49,7 +55,7 @@ function sha256(text) {
 // Appends the checksum, which is the last line of a trace file.
 const withChecksum = (text) => `${text}{"checksum": "sha256:${sha256(text)}"}\n`;
 
-class SavedPage {
+export class SavedPage {
     constructor(document) {
         this.html = document.documentElement.cloneNode(true); // before anything is drawn
         this.runs = [...this.html.querySelectorAll("script[data-title]")];
@@ -172,7 +178,7 @@ class PageSource {
 
 // One run of a saved page. The engine answers if it can reproduce the run, and the recording
 // answers otherwise.
-class SavedSource extends PageSource {
+export class SavedSource extends PageSource {
     constructor(page, script) {
         super(page, script.dataset.title);
         this.script = script;
@@ -228,7 +234,7 @@ class SavedSource extends PageSource {
 }
 
 // A new run, which the page's engine simulates from time 0.
-class NewRunSource extends PageSource {
+export class NewRunSource extends PageSource {
     // `trace` is the header of a trace file, whose options and config may leave out their defaults.
     // `options` are those of a session, and `prepare(engine)` may apply the first actions.
     constructor(page, title, trace, options, prepare = () => {}) {
@@ -258,10 +264,10 @@ async function showRuns(root, page, address) {
 }
 
 // What a page shows, by the name of its JSON block. Each takes (root, page, data, address).
-const PAGE_KINDS = {};
+export const PAGE_KINDS = {};
 
 // Fills `root` from a page's document. A notebook passes a document that is not on screen.
-async function showPage(root, page, address) {
+export async function showPage(root, page, address) {
     for (const [name, show] of Object.entries(PAGE_KINDS)) {
         const data = await page.data(name);
         if (data) return show(root, page, data, address);
@@ -269,7 +275,7 @@ async function showPage(root, page, address) {
     return showRuns(root, page, address);
 }
 
-async function startPage(document) {
+export async function startPage(document) {
     const root = document.getElementById("debugger"), page = new SavedPage(document);
     addEventListener("hashchange", () => location.reload());
     try {

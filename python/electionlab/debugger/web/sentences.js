@@ -4,10 +4,16 @@
 // claims only what its event's rows and the states around that event show, and predicts nothing.
 // It has a condition, `holds(state)`, and leaves the screen at the first state that breaks it.
 
+import { epochShown, isTimeout, majorityOf, sidesOf } from "./animation.js";
+import { configurationOf, isJoint, membershipOf, newestConfiguration, votersOf } from "./cells.js";
+import { bisect, family } from "./elements.js";
+import { isRoutine } from "./marks.js";
+
 const COUNTS = ["none", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
-const count = (n) => COUNTS[n] || String(n);
-const capital = (text) => text[0].toUpperCase() + text.slice(1);
-const listed = (list) => [list.slice(0, -1).join(", "), list.at(-1)].filter(Boolean).join(" and ");
+export const count = (n) => COUNTS[n] || String(n);
+export const capital = (text) => text[0].toUpperCase() + text.slice(1);
+export const listed = (list) =>
+    [list.slice(0, -1).join(", "), list.at(-1)].filter(Boolean).join(" and ");
 
 // Returns the sentences about a protocol's main rule, which are shown before the first event.
 function rulesOf(about) {
@@ -134,7 +140,7 @@ class Narration {
     }
 }
 
-const are = (some) => (some.length === 1 ? "is" : "are");
+export const are = (some) => (some.length === 1 ? "is" : "are");
 
 // --- the nodes' reasons --------------------------------------------------------------------------
 //
@@ -433,7 +439,7 @@ function tellEvent(run, narrator) {
 }
 
 // Returns {at, until, text} for every sentence, in the order of time.
-function sentencesOf(animation) {
+export function sentencesOf(animation) {
     const { about, rows, states, bookmarks, freeFrom } = animation, first = states[0].event;
     const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
         .sort((a, b) => a.event - b.event)
@@ -535,6 +541,6 @@ function scheduled(found, animation) {
 }
 
 // "Node 5" never breaks across lines.
-const unbroken = (text) =>
+export const unbroken = (text) =>
     text.replace(/\b(nodes?|term|ballot|view|epoch|number|token|znode|value|round) (?=#?\d)/gi,
         "$1\u00a0");

@@ -3,7 +3,15 @@
 // It plays a preview of the coming events without changing the run. Only a click on a node, or on
 // "More", advances the run to the moment on screen.
 
-const ICONS = {
+import { About } from "./about.js";
+import { RunAnimation } from "./animation.js";
+import { LogCells } from "./cells.js";
+import { bisect, brief, clear, clip, draw, make, pendingIn, put } from "./elements.js";
+import { KeyPanel } from "./key.js";
+import { STATUS, SimpleRing } from "./simple_ring.js";
+import { showStanding } from "./standing.js";
+
+export const ICONS = {
     back: "M4 5h2.6v14H4zM20 5v14L8 12z", skip: "M4 5v14l12-7zM17.4 5H20v14h-2.6z",
     play: "M7 4v16l12-8z", pause: "M6 4h4v16H6zM14 4h4v16h-4z",
 };
@@ -12,14 +20,14 @@ const MAX_IDLE_SECONDS = 180; // playback pauses after this many seconds without
 const MAX_PREVIEW = 180_000;
 const MAX_NAMED_LANES = 5; // more lanes are too thin for text
 
-const iconButton = (name, title, action) => make("button",
+export const iconButton = (name, title, action) => make("button",
     { type: "button", class: `el-${name}`, "aria-label": title, title, onclick: action },
     draw("svg", { viewBox: "0 0 24 24", "aria-hidden": true }, draw("path", { d: ICONS[name] })));
 
-const homeLink = (href) => make("a", { class: "el-home", href, "aria-label": "electionlab" },
+export const homeLink = (href) => make("a", { class: "el-home", href, "aria-label": "electionlab" },
     "←", make("span", { text: " electionlab" }));
 
-class SimpleView {
+export class SimpleView {
     // `chapters` are {title, source}; `frame` opens the full view and enlarges.
     constructor(root, chapters, frame) {
         this.root = root;

@@ -3,15 +3,25 @@
 //
 // It knows no protocol. It draws the labels and values that the protocol declares.
 
+import { linkPath } from "./about.js";
+import { epochShown, sidesOf } from "./animation.js";
+import { clear, clip, draw, put } from "./elements.js";
+import { Layout, NODE, WORDS, apart, between } from "./layout.js";
+import {
+    CRASH_MARK, LABEL, SIGNS, ServiceBox, arc, drawClient, drawSeats, drawSign, drawValue, fitting,
+    isRoutine, labelWidth, runsOut, shareLeft, shownValues, widthOf,
+} from "./marks.js";
+import { arrowPath } from "./ring.js";
+
 // A longer name is shortened inside a node.
 const NAME_LENGTH = 7;
-const STATUS = { down: "crashed", absent: "not started", paused: "paused", leader: "leader",
+export const STATUS = { down: "crashed", absent: "not started", paused: "paused", leader: "leader",
     candidate: "candidate" };
 const BADGES = { down: CRASH_MARK, paused: "M22-31v14m9-14v14" };
 const MAX_SEATS = 15, MAX_RING_LABELS = 40;
 const countsVotes = ({ name }) => /(votes|promises)$/.test(name);
 
-class SimpleRing {
+export class SimpleRing {
     // `view` owns the animation and handles clicks on nodes.
     constructor(view) {
         this.view = view;

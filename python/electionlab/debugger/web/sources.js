@@ -4,7 +4,9 @@
 // `onUpdate(reply)` with the replies to other views of the same run. `readOnly` is true if the run
 // cannot be changed. cpp/electionlab/debugger/session.h lists the requests.
 
-class KernelSource {
+import { bisect, clip, patched } from "./elements.js";
+
+export class KernelSource {
     constructor(model) {
         this.model = model;
         this.readOnly = false;
@@ -35,7 +37,7 @@ class KernelSource {
 const ANIMATION_EVENTS = 1500; // per reply
 
 // Plays a run without an engine, by looking up what the session's "record" request wrote.
-class Recording {
+export class Recording {
     // The text has a header line, a line for each row, a line for each state, and the trace file.
     constructor(text) {
         this.lines = text.split("\n");

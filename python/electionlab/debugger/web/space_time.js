@@ -1,5 +1,9 @@
 // The space-time diagram, in which bars show roles and arrows show messages.
 
+import { bisect, clear, clip, draw, make } from "./elements.js";
+import { drawSign, isRoutine } from "./marks.js";
+import { Pane, arrowPath, crossPath, overlap, timeLeft } from "./ring.js";
+
 const LANE_NAME_LENGTH = 12;
 const MAX_ARROWS = 1500;
 const MAX_CHUNKS = 24;
@@ -16,7 +20,7 @@ const ACTION_MARKS = {
 const signOf = ({ sign, label }) =>
     draw("g", { class: `el-message el-says-${sign}` }, ...drawSign(sign, label));
 
-class Diagram extends Pane {
+export class Diagram extends Pane {
     constructor(page) {
         super(page);
         this.windowMs = 120;

@@ -1,6 +1,11 @@
 // The standing line of both views. It says who leads, or why nobody does. It depends only on the
 // state on screen, so it cannot be out of date.
 
+import { majorityOf } from "./animation.js";
+import { isJoint, newestConfiguration, votersOf } from "./cells.js";
+import { clear, make } from "./elements.js";
+import { are, capital, count, listed, unbroken } from "./sentences.js";
+
 class Standing {
     constructor(state, about) {
         Object.assign(this, { state, about, nodes: state.nodes });
@@ -144,7 +149,7 @@ class Standing {
     }
 }
 
-function showStanding(element, state, about) {
+export function showStanding(element, state, about) {
     const [look, ...texts] = new Standing(state, about).line, [verdict, why] = texts.map(unbroken);
     if (element.textContent === `${verdict} ${why}`) return;
     element.className = `el-standing ${look}`;

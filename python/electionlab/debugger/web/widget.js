@@ -1,0 +1,28 @@
+// The notebook's widget. anywidget calls `render`, and widget.py is the other half.
+
+import { showSliders } from "./article.js";
+import { make } from "./elements.js";
+import { Frame } from "./frame.js";
+import { SavedPage, showPage } from "./saved.js";
+import { KernelSource } from "./sources.js";
+
+function render({ model, el }) {
+    const root = make("div", {}), source = new KernelSource(model);
+    const fail = (error) => { root.textContent = `The debugger failed: ${error}`; };
+    el.append(root);
+    if (model.get("controls")) return showSliders(root, source, model);
+    if (model.get("shows_page")) {
+        // The kernel sends a whole page, whose engine then runs in the browser.
+        const shown = source.ask({ do: "page" }).then(({ text }) => showPage(root,
+            new SavedPage(new DOMParser().parseFromString(text, "text/html")), null)).catch(fail);
+        return async () => {
+            source.close();
+            (await shown)?.close();
+        };
+    }
+    const frame = new Frame(root, [{ title: model.get("title"), source }], model.get("heights"));
+    frame.open(model.get("view")).catch(fail);
+    return () => frame.close();
+}
+
+export default { render };
