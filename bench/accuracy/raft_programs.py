@@ -24,7 +24,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-import conformance
+import etcd_raft_bugs
 
 import electionlab as el
 from electionlab.tools.test_raft import course
@@ -34,12 +34,7 @@ from electionlab.tools.test_raft.run import SCHEDULES
 
 RAFT = Path(__file__).parents[2] / "tests/python/tools/test_raft/raft.py"
 BUGS, VARIANTS = map(runpy.run_path(str(RAFT)).get, ["BUGS", "VARIANTS"])
-#: The line protocol has no changes of members, which two of the bugs need.
-ETCD_BUGS = [
-    bug
-    for bug in conformance.BUGS
-    if bug not in ("joint commit by the new voters", "overlapping changes")
-]
+ETCD_BUGS = list(etcd_raft_bugs.BUGS)
 #: These do harm only if a follower accepts an append and still has stale entries after it. Without
 #: pre-votes, etcd's leader sends no such append; docs/validation/test_raft.md says why.
 NEED_PRE_VOTE = ("whole log acknowledged", "commit beyond the new entries")
@@ -55,7 +50,7 @@ def python_raft(name: str = "") -> list[str]:
 @functools.cache
 def _etcd_node() -> Path:
     with tempfile.TemporaryDirectory() as folder:
-        return conformance.with_bugs(Path(__file__).with_name("etcd_raft_node"), Path(folder))
+        return etcd_raft_bugs.with_bugs(Path(__file__).with_name("etcd_raft_node"), Path(folder))
 
 
 def etcd_raft(variant: str = "", bug: str = "") -> list[str]:
@@ -78,9 +73,10 @@ def _part(frame: FrameType | None) -> str:
     """Returns the part of the lab that is running. Samples cannot tell driver from engine."""
     while frame is not None:
         module = frame.f_globals.get("__name__", "")
-        if module.startswith(("electionlab.tools.conform", "electionlab.tools.test_raft.judge")):
-            return "judge"
-        if module.startswith("electionlab.tools.test_raft"):
+        package, _, name = module.rpartition(".")
+        if package == "electionlab.tools.test_raft":
+            if name in ("judge", "spec", "state"):
+                return "judge"
             break
         frame = frame.f_back
     return "driver and engine"

@@ -86,7 +86,6 @@ def first_page() -> None:
 
 
 def runs() -> None:
-    keep("conform", example("guides/judging_a_record.md", "EXAMPLE")["result"].plot())
     keep("logs", example("protocols/raft_log.md", "plot_logs(")["ax"])
     for page in sorted(DOCS.glob("protocols/*.md")):
         text = page.read_text(encoding="utf-8")

@@ -10,14 +10,12 @@ from electionlab._util.validation import UsageWarning
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.tools.advise.result import Advice
-from electionlab.tools.conform.run import Conformance
 from electionlab.tools.test_raft.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import MessageLabel, Note, Row, TraceError
 
 __all__ = [
     "Advice",
-    "Conformance",
     "Event",
     "Failover",
     "Leader",

@@ -30,7 +30,6 @@ from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.sweeps import journal
 from electionlab.sweeps.result import _METADATA_KEY, Sweep
-from electionlab.tools import conform as conformance
 from electionlab.tools.advise.prometheus import read_metrics
 from electionlab.traces.observed import Recorder
 
@@ -338,27 +337,6 @@ def _metrics() -> list[bytes]:
     return [etcd, contact % (5, 30) + contact % (99, 95)]
 
 
-# --- records of other Rafts -----------------------------------------------------------------------
-
-
-def _conform(path: Path) -> None:
-    for complete in (False, True):
-        result = el.conform(path, complete=complete)
-        assert f"{result}{result.trace}".replace("\n", "").isprintable()
-
-
-def _records() -> list[bytes]:
-    cluster = el.Cluster(el.RaftLog(3), seed=1, initial_leader=1)
-    cluster.settle()
-    cluster.command(1, "RemoveMember", member=3)
-    cluster.crash(2, restart_after_ms=1)
-    cluster.run(until=30)
-    return [
-        untrusted.read_bytes(conformance.EXAMPLE, untrusted.MAX_TEXT),
-        _body(cluster.trace),
-    ]
-
-
 READERS: dict[str, Reader] = {
     "trace": Reader(_read_trace, _traces),
     "observed": Reader(_read_trace, _observed),
@@ -369,7 +347,6 @@ READERS: dict[str, Reader] = {
     "metrics": Reader(_try("metrics.txt", _read_metrics), _metrics),
     "journal": Reader(_read_journal, _journals),
     "result": Reader(_read_result, _results),
-    "record": Reader(_try("record", _conform), _records),
     "logs": Reader(_read_logs, _logs),
 }
 

@@ -70,7 +70,6 @@ def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
         "advise",
         "check",
         "compare",
-        "conform",
         "playground",
         "presets",
         "sweep",

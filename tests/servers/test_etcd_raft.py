@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import conformance
 import pytest
 from raft_programs import etcd_raft
 
@@ -20,16 +19,16 @@ def test_the_library_passes(variant: str, schedule: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("bug", "schedule"),
+    ("bug", "schedule", "rule"),
     [
-        ("vote not restored", "voter-restarts"),
-        ("old votes counted", "late-votes"),
-        ("commit of an old term", "figure-8"),
+        ("vote not restored", "voter-restarts", "one_vote_per_term"),
+        ("old votes counted", "late-votes", "leader_has_quorum"),
+        ("commit of an old term", "figure-8", "commit_in_own_term"),
     ],
 )
-def test_a_planted_bug_breaks_the_same_rule_as_in_a_trace(bug: str, schedule: str) -> None:
+def test_a_planted_bug_breaks_its_rule(bug: str, schedule: str, rule: str) -> None:
     result = el.test_raft(etcd_raft(bug=bug), schedule=schedule, runs=1)
-    assert result.rule == conformance.BUGS[bug][0], str(result)
+    assert result.rule == rule, str(result)
 
 
 @pytest.mark.parametrize(

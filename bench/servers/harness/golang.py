@@ -10,7 +10,6 @@ import hashlib
 import os
 import subprocess
 import tempfile
-from collections.abc import Sequence
 from pathlib import Path
 
 from electionlab.tools.test_raft.golang import (
@@ -25,26 +24,25 @@ from electionlab.tools.test_raft.golang import (
 PROGRAMS = Path(__file__).with_name("programs")
 
 
-def build(source: Path, tags: Sequence[str] = ()) -> Path:
+def build(source: Path) -> Path:
     """Returns the executable for a Go module, and builds it first unless it is cached.
 
     Args:
         source: The module's folder, which contains its main package.
-        tags: Go build tags.
 
     Raises:
         NotInstalledError: Go is missing or too old, or it could not download or compile a module.
     """
     go, version = compiler()
     files = sorted([*source.rglob("*.go"), *source.glob("go.*")])
-    inputs = repr([version, *tags, *(file.read_bytes() for file in files)])
+    inputs = repr([version, *(file.read_bytes() for file in files)])
     program = cache_folder() / f"{source.name}-{hashlib.sha256(inputs.encode()).hexdigest()[:16]}"
     if program.exists():
         return program
     program.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=program.parent, prefix=".go-") as scratch:
         draft = Path(scratch, "program")
-        options = ["-mod=readonly", "-trimpath", "-buildvcs=false", f"-tags={','.join(tags)}"]
+        options = ["-mod=readonly", "-trimpath", "-buildvcs=false"]
         done = subprocess.run(
             [go, "build", *options, *FAST_BUILD, "-o", str(draft)],
             cwd=source,

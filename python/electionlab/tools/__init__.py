@@ -2,7 +2,6 @@
 
 - `advise`: what another timeout would cost in a real cluster
 - `test_raft`: tries to break a program that implements Raft
-- `conform`: whether Raft's rules allow a complete trace
 
-Call them as ``el.advise``, ``el.test_raft`` and ``el.conform``.
+Call them as ``el.advise`` and ``el.test_raft``.
 """

@@ -474,12 +474,11 @@ def test_ctrl_c_keeps_the_finished_trials() -> None:
 
 @pytest.mark.slow
 @pytest.mark.needs("posix")
-@pytest.mark.parametrize("command", ["conform", "test-raft"])
-def test_a_closed_pipe_does_not_turn_a_failure_into_a_pass(command: str) -> None:
+def test_a_closed_pipe_does_not_turn_a_failure_into_a_pass() -> None:
     reader, writer = os.pipe()
     os.close(reader)
     with open(writer, "wb") as closed:
-        words = [sys.executable, "-m", "electionlab", command, "--example"]
+        words = [sys.executable, "-m", "electionlab", "test-raft", "--example"]
         assert subprocess.call(words, stdout=closed, timeout=DEADLINE_S) == 1
 
 

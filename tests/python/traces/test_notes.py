@@ -14,9 +14,9 @@ import pytest
 
 import electionlab as el
 from electionlab import _core
-from electionlab.tools.conform.readers import native
 from electionlab.traces import client_history
 from tests.python.classroom.test_grading import SOLUTIONS
+from tests.python.protocols.raft_rules.events import NOTES
 from tests.support import ROOT, rows, settled
 
 FORMAT = re.compile(r'"\[(\w+)\] ([^"]*)"')
@@ -37,7 +37,7 @@ def test_every_built_in_note_has_an_id_that_always_has_the_same_fields() -> None
     for name, sentence in FORMAT.findall(source):
         found = set(re.findall(FIELD, sentence))
         assert fields.setdefault(name, found) == found, name
-    for name, (_, field) in native._NOTES.items():
+    for name, (_, field) in NOTES.items():
         assert fields[name] & {f"{{{field}}}", f"{{{field}:node}}"}, name
     assert {*client_history._REQUEST_NOTES, *client_history._ANSWER_NOTES} <= fields.keys()
 
@@ -121,9 +121,6 @@ for path in sorted(pathlib.Path(sys.argv[2]).glob("*.jsonl")):
     result["sentences"] = [note.text for note in trace.notes()]
     if path.stem in el.classroom.tasks:
         result["passed"] = el.classroom.tasks[path.stem].judge(cluster).passed
-    if trace.protocol in ("raft", "raft_log"):
-        again = el.conform(trace)
-        result["conform"] = [again.verdict, again.rule, again.line]
     if trace.protocol == "raft_log":
         result["answers"] = trace.answers().to_csv()
 print(json.dumps(results))
@@ -173,7 +170,7 @@ def run_with_double_vote() -> el.Cluster:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems may reject an edited library")
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")  # commands are refused
-def test_rewording_every_note_changes_no_file_hash_grade_or_verdict(tmp_path: Path) -> None:
+def test_rewording_every_note_changes_no_file_hash_or_grade(tmp_path: Path) -> None:
     runs = {name: solve() for name, solve in SOLUTIONS.items()}
     runs |= {"clients": run_with_clients(), "double_vote": run_with_double_vote()}
     for name, protocol in el.protocols.PROTOCOLS.items():
@@ -193,6 +190,4 @@ def test_rewording_every_note_changes_no_file_hash_grade_or_verdict(tmp_path: Pa
         assert not any('"text"' in line for line in after[name]["file"]), name
     assert after == before
     assert all(after[task]["passed"] for task in el.classroom.tasks)
-    assert after["clients"]["conform"][0] == "valid"
     assert after["clients"]["answers"].count("applied") >= 2
-    assert after["double_vote"]["conform"][:2] == ["invalid", "one_vote_per_term"]

@@ -34,4 +34,3 @@ assert str(checked.counterexample)
 assert str(checked)
 
 assert str(el.advise("etcd", settings=[{}], trials=400, fsync_ms=el.delays.lognormal(8, 1)))
-assert el.conform(cluster.trace).verdict == "valid"

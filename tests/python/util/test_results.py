@@ -13,10 +13,9 @@ import electionlab as el
 from electionlab.classroom.grading import Grade
 from electionlab.classroom.stories import Story
 from electionlab.studies.soak_testing.run import Soak
-from electionlab.tools.conform import EXAMPLE as TRACE
 
 RESULTS = [
-    *(el.types.Advice, el.types.Conformance, el.types.RaftTest, el.Trace, Story),
+    *(el.types.Advice, el.types.RaftTest, el.Trace, Story),
     *(el.studies.Comparison, el.studies.Requirements, el.studies.DetectorCurve),
     *(el.studies.fig16.Fig16, el.sweeps.Sweep, el.checker.Matrix),
 ]
@@ -40,29 +39,27 @@ def test_methods_of_the_same_name_return_the_same_type(result: type) -> None:
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: el.conform(TRACE),
         lambda: el.types.RaftTest(verdict="unknown", sentence="It did not start."),
         pytest.param(
             lambda: el.advise("etcd", round_trip_ms=1, trials=400), marks=pytest.mark.slow
         ),
     ],
-    ids=["conform", "test_raft", "advise"],
+    ids=["test_raft", "advise"],
 )
 def test_to_dict_is_plain_json_data(make: Any) -> None:
     data = make().to_dict()
     assert json.loads(json.dumps(data, allow_nan=False)) == data
 
 
-@pytest.mark.parametrize("make", [lambda: el.conform(TRACE)])
-def test_to_html_writes_a_file_or_names_the_missing_folder(make: Any, tmp_path: Path) -> None:
-    result = make()
+def test_to_html_writes_a_file_or_names_the_missing_folder(tmp_path: Path) -> None:
+    result = el.Cluster(el.Raft(3), seed=1).trace
     result.to_html(str(tmp_path / "page.html"))
     assert [file.name for file in tmp_path.iterdir()] == ["page.html"]
     with pytest.raises(FileNotFoundError, match="its folder does not exist"):
         result.to_html(tmp_path / "missing" / "page.html")
 
 
-@pytest.mark.parametrize("result", [el.types.Conformance, el.types.RaftTest, Grade, Soak])
+@pytest.mark.parametrize("result", [el.types.RaftTest, Grade, Soak])
 def test_the_truth_value_of_a_verdict_warns(result: type) -> None:
     with pytest.warns(el.types.UsageWarning):
         assert object.__new__(result)

@@ -1,4 +1,4 @@
-"""Judges a program's steps with the replay of `electionlab.conform`.
+"""Judges a program's steps by Raft's rules of safety.
 
 A program shows only its term, whether it leads, its messages and what it applies. The judge infers
 the rest. Where a step can be read in several ways, it takes the one that favours the program:
@@ -6,7 +6,7 @@ the rest. Where a step can be read in several ways, it takes the one that favour
 - A node has voted for itself once it asks for votes or leads. The role "candidate" is not used.
 - A reply that says yes belongs to the term of its request. A refusal promises nothing.
 - A request of an earlier term may still be sent, and is compared with the state of that term.
-- A node's log is known only within bounds, which `_Node` describes.
+- A node's log is known only within bounds, which `NodeState` describes.
 - A commit index is right if some leader has had the acknowledgements for it.
 - The entries in a snapshot still belong to the log, so taking a snapshot changes nothing.
 - Entries that exist before any leader does are a first log, which all nodes must share.
@@ -14,14 +14,12 @@ the rest. Where a step can be read in several ways, it takes the one that favour
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
-from electionlab.tools.conform import rules
-from electionlab.tools.conform.record import NOBODY, Disk, Log, Message, RaftEvent, Record
-from electionlab.tools.conform.replay import Replay, Request, Server
-from electionlab.tools.conform.rules import BrokenRuleError
+from electionlab.tools.test_raft import spec
+from electionlab.tools.test_raft.spec import BrokenRuleError
+from electionlab.tools.test_raft.state import NOBODY, Commit, Log, NodeState, Promise, Write
 from electionlab.tools.test_raft.steps import Step
 
 _VOTE_RULES = ("one_vote_per_term", "leader_has_quorum", "vote_for_up_to_date_log")
@@ -31,7 +29,7 @@ _LOG_RULES = (
     "commit_follows_leader", "commit_within_log",
 )  # fmt: skip
 _APPLY_RULES = ("state_machine_safety", "applied_in_order")
-#: The rules that the judge checks. All but "applied_in_order" are rules of `electionlab.conform`.
+#: The rules that the judge checks.
 CHECKED = (
     "one_leader_per_epoch", "term_never_decreases", "newer_term_adopted", "leader_keeps_its_term",
     "stale_term_rejected", "message_matches_state", "commit_never_decreases", *_VOTE_RULES[:2],
@@ -58,65 +56,11 @@ class HarmlessError(BrokenRuleError):
     """A second vote of a candidate that has heard from the winner of its term."""
 
 
-class _Promise(NamedTuple):
-    """The term and vote that a node's messages have committed it to, and the line."""
-
-    term: int = 0
-    line: int = 0
-    vote: str = NOBODY
+def _at_line(line: int) -> str:
+    return f"at line {line}" if line else "at the start"
 
 
-class _Write(NamedTuple):
-    """An answer's "store" and its line, with the state to return to if a crash loses it."""
-
-    stored: Any
-    line: int
-    promise: _Promise
-    log: Log
-    stable: int
-    hidden: int | None
-    commit: int
-
-
-@dataclasses.dataclass(slots=True)
-class _Node:
-    """What the judge knows of a node, beyond the replay's `Server`.
-
-    The replay's log is the longest that the node can have, apart from entries that it appended as
-    a leader and has not shown. It may be shorter, because a node may drop entries that its leader
-    lacks, and a restart may lose entries that the node has neither acknowledged nor committed.
-
-    Attributes:
-        started: The line of its last start.
-        sure: How many entries it must have.
-        stable: How many entries it must also have after a restart.
-        sure_line: The last line that showed those entries.
-        hidden: The term in which it may have appended further entries, or None.
-        heard: The last term in which it has asked for votes or has heard from a leader.
-        followed: The last term in which it has heard from a leader.
-        allowed: The longest log that it has had the right to commit as a leader.
-        applied: The last index that it has applied since its start, or 0.
-        ever_applied: The highest index that it has ever applied.
-        installed: The highest index of the snapshots that it has accepted.
-    """
-
-    server: Server
-    promise: _Promise = dataclasses.field(default_factory=_Promise)
-    started: int = 0
-    sure: int = 0
-    stable: int = 0
-    sure_line: int = 0
-    hidden: int | None = None
-    heard: int = -1
-    followed: int = -1
-    allowed: Log = dataclasses.field(default_factory=Log)
-    applied: int = 0
-    ever_applied: int = 0
-    installed: int = 0
-    stores: list[_Write] = dataclasses.field(default_factory=list)
-
-
-class Judge(Replay):
+class Judge:
     """Checks the steps of one run, in their order.
 
     Args:
@@ -131,16 +75,10 @@ class Judge(Replay):
     """
 
     def __init__(
-        self, nodes: int, at: Callable[[int], str] = rules.at, strict: bool = True
+        self, nodes: int, at: Callable[[int], str] = _at_line, strict: bool = True
     ) -> None:
-        names = [str(node) for node in range(1, nodes + 1)]
-        disks = dict.fromkeys(names, Disk())
-        record = Record("program", [], names, voters=(tuple(names), ()), disks=disks)
-        super().__init__(record, lenient=False, words=rules.Wording("node", at))
         self._name_line = at
-        # It is safe to skip terms, and to start in any term.
-        self._highest_term = 2**64
-        self._nodes = {int(name): _Node(server) for name, server in self._servers.items()}
+        self._nodes = {node: NodeState(str(node)) for node in range(1, nodes + 1)}
         self.gaps: dict[str, str] = {}
         self.broken: BrokenRuleError | None = None
         self.harmless: str | None = None
@@ -151,6 +89,10 @@ class Judge(Replay):
         #: Whether a message of an unknown kind was sent. It may do the work of the known ones.
         self._saw_unknown_kind = False
         self._saw_snapshot = False
+        #: The winner of each term, and the line at which it won.
+        self._leaders: dict[int, tuple[str, int]] = {}
+        #: An item is added whenever the cluster's committed log grows.
+        self._commits: list[Commit] = []
         #: The log of each term's leader, as far as it is known.
         self._leader_logs: dict[int, Log] = {}
         #: The log with which all nodes begin, and whether one has said where it ends.
@@ -196,47 +138,45 @@ class Judge(Replay):
             if 0 < broken.earlier < n.started < self._line and broken.rule in _PERSISTENCE_RULES:
                 text += f" (it restarted {self._name_line(n.started)})"
             error = type(broken)(broken.rule, text, broken.earlier)
-            raise error.by(n.server.name, self._line) from None
+            error.node, error.line = step.node, self._line
+            raise error from None
 
     def describe(self, node: int) -> str:
         """Returns a node's term, vote and log, as far as its answers have shown them."""
-        s = self._nodes[node].server
-        text = f"term {s.term}, " + ("no vote" if s.vote == NOBODY else f"voted for node {s.vote}")
+        n = self._nodes[node]
+        text = f"term {n.term}, " + ("no vote" if n.vote == NOBODY else f"voted for node {n.vote}")
         if not self._follows_logs:
             return text
-        last = s.log.last
-        terms = " ".join(str(s.log.term_at(i) or "?") for i in range(max(1, last - 11), last + 1))
+        last = n.log.last
+        terms = " ".join(str(n.log.term_at(i) or "?") for i in range(max(1, last - 11), last + 1))
         log = f"log up to index {last} (terms {'… ' * (last > 12)}{terms})" if last else "empty log"
         return f"{text}, {log}"
-
-    def _event(self, n: _Node, kind: str = "state", **shown: Any) -> RaftEvent:
-        return RaftEvent(self._line, n.server.name, kind, **shown)
 
     def _give_up_rules(self, names: tuple[str, ...], reason: str) -> None:
         for rule in names:
             self.gaps.setdefault(rule, reason)
 
     def _stop_following_logs(self, reason: str) -> None:
-        """Stops following the logs. Empty logs satisfy all of the replay's rules."""
+        """Stops following the logs. Empty logs satisfy all rules."""
         self._give_up_rules(_LOG_RULES, reason)
         self._follows_logs = False
         self._commits.clear()
         for n in self._nodes.values():
-            n.server.log, n.sure, n.stable = Log(), 0, 0
+            n.log, n.sure, n.stable = Log(), 0, 0
 
-    def _judge_step(self, n: _Node, request: _Body, answer: _Body) -> None:
-        s, term, leads = n.server, answer["term"], answer["role"] == "leader"
+    def _judge_step(self, n: NodeState, request: _Body, answer: _Body) -> None:
+        term, leads = answer["term"], answer["role"] == "leader"
         if (op := request["op"]) == "start":
             self._judge_start(n, request["stored"], answer)
         elif op == "propose":
             self._proposed_values.add(request["value"])
         if "store" in answer:
-            write = _Write(
-                answer["store"], self._line, n.promise, s.log, n.stable, n.hidden, s.commit
+            write = Write(
+                answer["store"], self._line, n.promise, n.log, n.stable, n.hidden, n.commit
             )
             n.stores.append(write)
-        if term < s.term or (term > s.term and leads and s.role == "leader" and self._has_peers):
-            self.judge(self._event(n, term=term, role="leader" if leads else "follower"))
+        if term != n.term:
+            self._check_new_term(n, term, leads)
         if not self._leaders and self._follows_logs:
             applied = [entry["index"] for entry in answer.get("apply", ())]
             self._learn_first_log(max([answer.get("commit_index", 0), *applied]))
@@ -248,21 +188,21 @@ class Judge(Replay):
         if sends:
             self._judge_sends(n, sends, answer)
         # Most steps change nothing of the following, and a call costs more than its condition.
-        if term > s.term:
+        if term > n.term:
             self._enter_term(n, term)
         if leads:
             self._become_leader(n)
-        elif s.role == "leader":
-            self.judge(self._event(n, role="follower"))
+        else:
+            n.is_leader = False
         if self._follows_logs and (last := answer.get("last_log_index", n.sure)) != n.sure:
             self._check_log_end(n, last, "says that its log ends")
-        if (commit := answer.get("commit_index", 0)) > s.commit:
-            self._judge_commit(n, s.log, commit)
+        if (commit := answer.get("commit_index", 0)) > n.commit:
+            self._judge_commit(n, n.log, commit)
         for entry in answer.get("apply", ()):
             self._judge_apply(n, entry["index"], entry.get("value"))
 
-    def _judge_start(self, n: _Node, stored: Any, answer: _Body) -> None:
-        s, term = n.server, answer["term"]
+    def _judge_start(self, n: NodeState, stored: Any, answer: _Body) -> None:
+        term = answer["term"]
         if answer.get("election_only"):
             self._stop_following_logs(ONLY_ELECTS)
             self._give_up_rules(_APPLY_RULES, ONLY_ELECTS)
@@ -275,119 +215,160 @@ class Judge(Replay):
                 f"message {self._name_line(line)}"
             )
             raise BrokenRuleError("term_never_decreases", description, line)
-        if term != s.term:
-            s.granted, s.led = set(), None
-        s.term, s.term_line, s.role = term, self._line, "follower"
-        s.vote, n.started = vote if term == promised else NOBODY, self._line
+        if term != n.term:
+            n.granted, n.led = set(), None
+        n.term, n.term_line, n.is_leader = term, self._line, False
+        n.vote, n.started = vote if term == promised else NOBODY, self._line
         n.sure, n.applied, n.heard = n.stable, 0, min(n.heard, term)
 
-    def _undo_write(self, n: _Node, write: _Write) -> None:
+    def _undo_write(self, n: NodeState, write: Write) -> None:
         """Forgets what has waited for a write that is lost: messages, commits and applies."""
-        s, since = n.server, write.line
+        since = write.line
         n.promise, n.hidden = write.promise, write.hidden
         if self._follows_logs:
-            s.log, n.stable, s.commit = write.log, write.stable, write.commit
-            if s.log.last < self._first_log.last:
-                s.log, n.stable = self._first_log, self._first_log.last
-        self._commits = [c for c in self._commits if c[2].server != s.name or c[2].line < since]
+            n.log, n.stable, n.commit = write.log, write.stable, write.commit
+            if n.log.last < self._first_log.last:
+                n.log, n.stable = self._first_log, self._first_log.last
+        self._commits = [c for c in self._commits if c.node != n.name or c.line < since]
         self._applied_values = {
-            i: a for i, a in self._applied_values.items() if a[1] != s.name or a[2] < since
+            i: a for i, a in self._applied_values.items() if a[1] != n.name or a[2] < since
         }
 
     # --- elections ---
 
-    def _enter_term(self, n: _Node, term: int) -> None:
-        if term > n.server.term:
-            self.judge(self._event(n, term=term, role="follower"))
-
-    def _record_promise(self, n: _Node) -> None:
-        s = n.server
-        if (s.term, s.vote) != (n.promise.term, n.promise.vote):
-            n.promise = _Promise(s.term, self._line, s.vote)
-
-    def _become_candidate(self, n: _Node) -> None:
-        s = n.server
-        if s.vote not in (NOBODY, s.name):
-            line = s.votes[s.term]
+    def _check_new_term(self, n: NodeState, term: int, leads: bool) -> None:
+        """Checks a change of the term. It is safe to skip terms."""
+        if not spec.adopts(n.term, term):
             description = (
-                f"runs for election in term {s.term}, but it had granted its vote of that term to "
-                f"node {s.vote} {self._name_line(line)}"
+                f"goes back to term {term}, but it was in term {n.term} "
+                f"{self._name_line(n.term_line)}"
+            )
+            raise BrokenRuleError("term_never_decreases", description, n.term_line)
+        if leads and n.is_leader and self._has_peers and not spec.keeps_leading(n.term, term):
+            description = f"moves from term {n.term} to term {term} without stepping down as leader"
+            raise BrokenRuleError("leader_keeps_its_term", description, n.term_line)
+
+    def _enter_term(self, n: NodeState, term: int) -> None:
+        if term > n.term:
+            n.term, n.term_line = term, self._line
+            n.vote, n.is_leader, n.granted = NOBODY, False, set()
+
+    def _record_promise(self, n: NodeState) -> None:
+        if (n.term, n.vote) != (n.promise.term, n.promise.vote):
+            n.promise = Promise(n.term, self._line, n.vote)
+
+    def _become_candidate(self, n: NodeState) -> None:
+        if n.vote not in (NOBODY, n.name):
+            line = n.vote_lines[n.term]
+            description = (
+                f"runs for election in term {n.term}, but it had granted its vote of that term to "
+                f"node {n.vote} {self._name_line(line)}"
             )
             raise BrokenRuleError("one_vote_per_term", description, line)
-        if s.vote == NOBODY:
-            s.vote, s.votes[s.term] = s.name, self._line
+        if n.vote == NOBODY:
+            n.vote, n.vote_lines[n.term] = n.name, self._line
 
-    def _become_leader(self, n: _Node) -> None:
-        s = n.server
-        if s.led != s.term:
+    def _become_leader(self, n: NodeState) -> None:
+        if n.led != n.term:
             if self._saw_unknown_kind and not self._real_vote_requests:
                 self._give_up_rules(_VOTE_RULES, "the program elects without RequestVote")
                 self._stop_following_logs("the program elects without RequestVote")
-            s.role, s.log = "candidate", s.log.prefix(n.sure)
-            self.judge(self._event(n, role="leader"))
+            n.log = n.log.prefix(n.sure)
+            self._check_only_leader(n)
+            self._count_votes(n)
+            self._check_leader_completeness(n)
             self._become_candidate(n)
-            self._leader_logs[s.term], n.hidden = s.log, s.term
-        s.role = "leader"
+            n.led, n.inherited, n.matched = n.term, n.log.last, {}
+            self._leader_logs[n.term], n.hidden = n.log, n.term
+        n.is_leader = True
 
-    def _count_votes(self, s: Server) -> None:
-        if "leader_has_quorum" not in self.gaps:
-            super()._count_votes(s)
+    def _check_only_leader(self, n: NodeState) -> None:
+        first, line = self._leaders.setdefault(n.term, (n.name, self._line))
+        if not spec.may_share_term(first, n.name):
+            description = (
+                f"leads term {n.term}, but node {first} led the same term {self._name_line(line)}"
+            )
+            raise BrokenRuleError("one_leader_per_epoch", description, line)
 
-    def _judge_vote_request(self, n: _Node, to: str, body: _Body) -> None:
-        s = n.server
-        self._real_vote_requests.add(_message_key(s.name, to, body))
+    def _count_votes(self, n: NodeState) -> None:
+        votes = {n.name, *n.granted}
+        if "leader_has_quorum" not in self.gaps and not self._is_quorum(votes):
+            description = f"leads term {n.term} with the votes of {self._no_quorum_text(votes)}"
+            raise BrokenRuleError("leader_has_quorum", description, n.term_line)
+
+    def _is_quorum(self, names: set[str]) -> bool:
+        return spec.is_majority(len(names), len(self._nodes))
+
+    def _no_quorum_text(self, names: set[str]) -> str:
+        some, everyone = ", ".join(sorted(names, key=int)), ", ".join(map(str, self._nodes))
+        return f"{{{some}}}, which is not a quorum of {{{everyone}}}"
+
+    def _check_leader_completeness(self, n: NodeState) -> None:
+        for log, node, term, line in reversed(self._commits):
+            if not spec.may_lead(term, n.term, n.log.agrees(log, log.last)):
+                description = (
+                    f"leads term {n.term} without entry {log.last}, which node {node} committed "
+                    f"{self._name_line(line)}"
+                )
+                raise BrokenRuleError("leader_completeness", description, line)
+            if term < n.term:
+                break
+
+    def _judge_vote_request(self, n: NodeState, to: str, body: _Body) -> None:
+        self._real_vote_requests.add(_message_key(n.name, to, body))
         last, last_term = _position(body, "last_log_index", "last_log_term")
         if last is None and self._follows_logs:
             self._stop_following_logs("RequestVote has no last_log_index and last_log_term")
-        if body["term"] < s.term:
+        if body["term"] < n.term:
             return
         self._become_candidate(n)
         self._record_promise(n)
         # A repeated or delayed request may describe a log that has changed since.
-        if self._follows_logs and last is not None and n.heard < s.term:
+        if self._follows_logs and last is not None and n.heard < n.term:
             self._check_log_end(n, last, "says in a RequestVote that its log ends")
-            self._check_entry_term("a RequestVote", s.log, last, last_term)
-        n.heard = s.term
+            self._check_entry_term("a RequestVote", n.log, last, last_term)
+        n.heard = n.term
 
-    def _judge_vote(self, n: _Node, to: str, body: _Body) -> None:
-        s = n.server
-        last, last_term = _position(body, "last_log_index", "last_log_term")
-        m = Message("VoteRequest", to, s.name, body["term"], at=last, at_term=last_term)
+    def _judge_vote(self, n: NodeState, to: str, body: _Body) -> None:
         # It is harmless to repeat a vote, or to vote for the winner, without comparing the logs.
-        settled = to in (s.vote, self._leaders.get(s.term, (NOBODY,))[0])
-        longest, s.log = s.log, s.log.prefix(0 if settled else n.sure)
-        s.request = Request(m, self._line, Log(), s.log, 0)
-        has_lost = s.vote == s.name and n.followed == s.term
+        settled = to in (n.vote, self._leaders.get(n.term, (NOBODY,))[0])
+        has_lost = n.vote == n.name and n.followed == n.term
         if has_lost and not self._strict:
-            self.harmless, s.vote = "one_vote_per_term", NOBODY
-        try:
-            self._grant_vote(s, self._event(n), to)
-        except BrokenRuleError as broken:
-            if broken.rule == "one_vote_per_term" and s.vote == s.name:
-                broken.description = (
-                    f"grants its vote of term {s.term} to node {to}, but it had granted it to "
-                    f"itself {self._name_line(broken.earlier)}"
-                )
-                if has_lost:
-                    raise HarmlessError(broken.rule, broken.description, broken.earlier) from None
-            if broken.rule != "vote_for_up_to_date_log":
-                raise
-            # The node may have compared the logs wrongly, or may have dropped the entry.
-            ends = f"ends with entry {last} of term {last_term}" if last else "is empty"
+            self.harmless, n.vote = "one_vote_per_term", NOBODY
+        if not spec.grants_after(n.vote, to):
+            first = "itself" if n.vote == n.name else f"node {n.vote}"
+            line = n.vote_lines[n.term]
             description = (
-                f"votes for node {to}, whose log {ends}, although it had entry {n.sure} of term "
-                f"{s.log.term_at(n.sure)} {self._name_line(n.sure_line)}"
+                f"grants its vote of term {n.term} to node {to}, but it had granted it to "
+                f"{first} {self._name_line(line)}"
             )
-            raise BrokenRuleError(broken.rule, description, n.sure_line) from None
-        s.log, s.request = longest, None
+            error = HarmlessError if has_lost else BrokenRuleError
+            raise error("one_vote_per_term", description, line)
+        if not settled:
+            self._check_candidate_log(n, to, body)
+        if n.vote != to:
+            n.vote, n.vote_lines[n.term] = to, self._line
+
+    def _check_candidate_log(self, n: NodeState, to: str, body: _Body) -> None:
+        last, last_term = _position(body, "last_log_index", "last_log_term")
+        own_term = n.log.term_at(n.sure)
+        if own_term is None or spec.grants_log((own_term, n.sure), (last_term or 0, last or 0)):
+            return
+        # The node may have compared the logs wrongly, or may have dropped the entry.
+        ends = f"ends with entry {last} of term {last_term}" if last else "is empty"
+        description = (
+            f"votes for node {to}, whose log {ends}, although it had entry {n.sure} of term "
+            f"{own_term} {self._name_line(n.sure_line)}"
+        )
+        raise BrokenRuleError("vote_for_up_to_date_log", description, n.sure_line)
 
     # --- messages ---
 
     def _handle_message(
-        self, n: _Node, source: int, body: _Body, sends: Sequence[_Body], term: int
+        self, n: NodeState, source: int, body: _Body, sends: Sequence[_Body], term: int
     ) -> Sequence[_Body]:
         """Judges the arrival of a message and the reply to it. Returns the other messages."""
-        s, kind, sender = n.server, body["kind"], str(source)
+        kind, sender = body["kind"], str(source)
         if kind in ("RequestVoteReply", "AppendEntriesReply", "InstallSnapshotReply"):
             self._count_reply(n, sender, body)
         if (reply_kind := _REPLY_KINDS.get(kind)) is None:
@@ -404,7 +385,7 @@ class Judge(Replay):
                 others.append(sent)
         if (
             kind == "RequestVote"
-            and _message_key(sender, s.name, body) not in self._real_vote_requests
+            and _message_key(sender, n.name, body) not in self._real_vote_requests
         ):
             return others
         if kind == "RequestVote" and not replies:
@@ -413,28 +394,32 @@ class Judge(Replay):
                 if other not in ("RequestVote", "PreVote", *_FROM_LEADER):
                     reason = f"RequestVote is answered with {other} instead of RequestVoteReply"
                     self._give_up_rules(_VOTE_RULES, reason)
-        if term > s.term:
+        if term > n.term:
             self._enter_term(n, min(body["term"], term))
-        if kind in _FROM_LEADER and body["term"] == s.term:
-            n.heard = n.followed = s.term
+        if kind in _FROM_LEADER and body["term"] == n.term:
+            n.heard = n.followed = n.term
             if self._follows_logs and not replies and (other_kind or _entries(body)):
                 self._stop_following_logs(f"an {kind} gets no {reply_kind} at once")
-            if self._follows_logs and s.log != self._leader_logs[s.term]:
-                n.sure = min(n.sure, s.log.common(self._leader_logs[s.term]))
+            if self._follows_logs and n.log != self._leader_logs[n.term]:
+                n.sure = min(n.sure, n.log.common(self._leader_logs[n.term]))
                 n.stable = min(n.stable, n.sure)
         for reply in replies:
             if reply["kind"] == "InstallSnapshotReply":
                 # Figure 13 has no flag, so only a later term is a refusal.
-                if body["term"] < s.term or not reply.get("success", True):
+                if body["term"] < n.term or not reply.get("success", True):
                     continue
             elif not self._says_yes(reply):
                 continue
-            if body["term"] < s.term:
-                raise rules.stale_term(sender, body["term"], s.term, s.term_line, self._words)
-            if body["term"] > s.term:
+            if body["term"] < n.term:
+                description = (
+                    f"accepts a request of term {body['term']} from node {sender}, although it is "
+                    f"in term {n.term}"
+                )
+                raise BrokenRuleError("stale_term_rejected", description, n.term_line)
+            if body["term"] > n.term:
                 description = (
                     f"accepts {_with_article(kind)} of term {body['term']}, "
-                    f"but stays in term {s.term}"
+                    f"but stays in term {n.term}"
                 )
                 raise BrokenRuleError("newer_term_adopted", description)
             index = 0
@@ -443,10 +428,10 @@ class Judge(Replay):
             elif self._follows_logs and kind == "InstallSnapshot":
                 index = self._install_snapshot(n, body, _whole_number(reply, "match_index") or 0)
             elif self._follows_logs:
-                index = self._judge_append(n, sender, body, _whole_number(reply, "match_index"))
+                index = self._judge_append(n, body, _whole_number(reply, "match_index"))
             self._record_promise(n)
-            meanings = self._reply_indexes.setdefault(_message_key(s.name, sender, reply), {})
-            meanings[s.term] = max(index, meanings.get(s.term, 0))
+            meanings = self._reply_indexes.setdefault(_message_key(n.name, sender, reply), {})
+            meanings[n.term] = max(index, meanings.get(n.term, 0))
         return others
 
     def _says_yes(self, reply: _Body) -> bool:
@@ -458,23 +443,26 @@ class Judge(Replay):
             self._stop_following_logs("AppendEntriesReply has no success")
         return reply["kind"] == "AppendEntriesReply" and bool(reply.get("success"))
 
-    def _count_reply(self, n: _Node, sender: str, reply: _Body) -> None:
-        s = n.server
-        index = self._reply_indexes.get(_message_key(sender, s.name, reply), {}).get(s.term)
+    def _count_reply(self, n: NodeState, sender: str, reply: _Body) -> None:
+        index = self._reply_indexes.get(_message_key(sender, n.name, reply), {}).get(n.term)
         if index is None:
             return
-        kind = "VoteReply" if reply["kind"] == "RequestVoteReply" else "AppendReply"
-        s.count(Message(kind, sender, s.name, s.term, True, index))
-        if self._follows_logs and s.led == s.term and index > n.allowed.last:
-            log = self._leader_logs[s.term]
-            copies = sorted(log.last if x == s.name else s.matched.get(x, 0) for x in self._servers)
+        if reply["kind"] == "RequestVoteReply":
+            n.granted.add(sender)
+        else:
+            n.matched[sender] = max(n.matched.get(sender, 0), index)
+        if self._follows_logs and n.led == n.term and index > n.allowed.last:
+            log = self._leader_logs[n.term]
+            copies = sorted(
+                log.last if x is n else n.matched.get(x.name, 0) for x in self._nodes.values()
+            )
             majority = copies[(len(copies) - 1) // 2]
             # An entry of an earlier term is safe once every node has it (section 5.4.2).
-            commit = majority if log.term_at(majority) == s.term else copies[0]
+            commit = majority if log.term_at(majority) == n.term else copies[0]
             if commit > n.allowed.last:
                 n.allowed = log.prefix(commit)
 
-    def _judge_sends(self, n: _Node, sends: Sequence[_Body], answer: _Body) -> None:
+    def _judge_sends(self, n: NodeState, sends: Sequence[_Body], answer: _Body) -> None:
         if len(sends) > 1:
             # One answer may hold messages of several terms.
             sends = sorted(sends, key=lambda sent: _whole_number(sent["message"], "term") or 0)
@@ -485,8 +473,8 @@ class Judge(Replay):
                 self._judge_send(n, str(sent["to"]), body, answer)
             last = body if body["kind"] in _FROM_LEADER else None
 
-    def _judge_send(self, n: _Node, to: str, body: _Body, answer: _Body) -> None:
-        s, kind = n.server, body["kind"]
+    def _judge_send(self, n: NodeState, to: str, body: _Body, answer: _Body) -> None:
+        kind = body["kind"]
         self._saw_snapshot |= kind == "InstallSnapshot"
         if kind == "InstallSnapshot" and _whole_number(body, "term") is None:
             self._stop_following_logs("InstallSnapshot has no term")
@@ -501,11 +489,11 @@ class Judge(Replay):
             self._judge_vote_request(n, to, body)
         elif kind in _FROM_LEADER:
             term = body["term"]
-            if term > s.term:
+            if term > n.term:
                 self._enter_term(n, min(term, answer["term"]))
-            if term == s.term and (answer["role"] == "leader" or term < answer["term"]):
+            if term == n.term and (answer["role"] == "leader" or term < answer["term"]):
                 self._become_leader(n)
-            if self._leaders.get(term, (NOBODY,))[0] != s.name:
+            if self._leaders.get(term, (NOBODY,))[0] != n.name:
                 description = f"sends {_with_article(kind)} of term {term}, which it does not lead"
                 raise BrokenRuleError("message_matches_state", description)
             if self._follows_logs:
@@ -515,21 +503,21 @@ class Judge(Replay):
 
     # --- logs ---
 
-    def _notice_unread_entries(self, n: _Node, body: _Body, answer: _Body) -> None:
+    def _notice_unread_entries(self, n: NodeState, body: _Body, answer: _Body) -> None:
         """Stops following the logs if a message may have changed one in a way that is not known."""
-        kind, log = body["kind"], n.server.log
+        kind, log = body["kind"], n.log
         if kind == "AppendEntries":
             if "entries" not in body and any(type(v) is list and v for v in body.values()):
                 self._stop_following_logs("AppendEntries has a list, but no field named entries")
         elif not kind.startswith(_KNOWN_KINDS) and answer["role"] != "leader":
             # A node that already follows the term's leader has nothing to store but entries.
             stores_entries = n.followed == answer["term"] and "store" in answer
-            skips = answer.get("commit_index", 0) > n.server.commit and not answer.get("apply")
+            skips = answer.get("commit_index", 0) > n.commit and not answer.get("apply")
             if stores_entries or skips or answer.get("last_log_index", 0) > log.last:
                 self._saw_snapshot = True  # It may be one.
                 self._stop_following_logs(f"a node is changed by {kind}, which is an unknown kind")
 
-    def _compare_with_leader_log(self, n: _Node, body: _Body) -> None:
+    def _compare_with_leader_log(self, n: NodeState, body: _Body) -> None:
         """Compares a leader's message with the log that it had in the message's term."""
         kind, term, entries = body["kind"], body["term"], _entries(body)
         previous, previous_term, commit = None, None, body.get("leader_commit", 0)
@@ -549,7 +537,7 @@ class Judge(Replay):
                 raise BrokenRuleError("message_matches_state", description)
             end = previous + len(entries)
             log = self._reveal_entries(n, term, end)
-            if end > n.sure and (n.server.role, n.server.term) == ("leader", term):
+            if end > n.sure and n.is_leader and n.term == term:
                 n.sure, n.sure_line = end, self._line
             self._check_entry_term(f"an {kind}", log, previous, previous_term)
             for index, entry in enumerate(entries, previous + 1):
@@ -564,15 +552,15 @@ class Judge(Replay):
                         f"but that entry was {_value_text(first)} {self._name_line(line)}"
                     )
                     raise BrokenRuleError("log_matching", description, line)
-        if commit > n.server.commit:
+        if commit > n.commit:
             self._judge_commit(n, self._leader_logs[term], commit)
 
-    def _reveal_entries(self, n: _Node, term: int, last: int) -> Log:
+    def _reveal_entries(self, n: NodeState, term: int, last: int) -> Log:
         """Notes that the leader of a term had at least ``last`` entries, and returns its log."""
         if last > self._leader_logs[term].last:
             self._leader_logs[term] = self._leader_logs[term].extended(last, term)
         if n.hidden == term:
-            n.server.log = self._leader_logs[term]
+            n.log = self._leader_logs[term]
         return self._leader_logs[term]
 
     def _check_entry_term(self, message: str, log: Log, index: int, term: int | None) -> None:
@@ -588,36 +576,35 @@ class Judge(Replay):
         if not (self._knows_first_log or self._leaders) and last > self._first_log.last:
             self._first_log = Log().extended(last, None)
             for n in self._nodes.values():
-                n.server.log = n.allowed = self._first_log
+                n.log = n.allowed = self._first_log
                 n.sure = n.stable = last
 
-    def _check_log_end(self, n: _Node, last: int, says: str) -> None:
+    def _check_log_end(self, n: NodeState, last: int, says: str) -> None:
         self._learn_first_log(last)
         self._knows_first_log = True
-        s = n.server
         if last < n.sure:
-            rule = "leader_append_only" if s.role == "leader" else "acknowledged_entries_kept"
-            if s.role != "leader" and last < s.commit:
+            rule = "leader_append_only" if n.is_leader else "acknowledged_entries_kept"
+            if not n.is_leader and last < n.commit:
                 rule = "no_committed_entry_lost"
             description = (
                 f"{says} at index {last}, but it had entry {n.sure} "
                 f"{self._name_line(n.sure_line)}, and no leader's entry has conflicted with it"
             )
             raise BrokenRuleError(rule, description, n.sure_line)
-        if last > s.log.last:
+        if last > n.log.last:
             if n.hidden is None:
                 description = (
                     f"{says} at index {last}, but the entries that it has accepted end at index "
-                    f"{s.log.last}"
+                    f"{n.log.last}"
                 )
                 raise BrokenRuleError("log_matching", description)
             self._reveal_entries(n, n.hidden, last)
         if last > n.sure:
             n.sure, n.sure_line = last, self._line
 
-    def _judge_append(self, n: _Node, sender: str, body: _Body, match: int | None) -> int:
+    def _judge_append(self, n: NodeState, body: _Body, match: int | None) -> int:
         """Judges that a node accepts an AppendEntries. Returns the index that it acknowledges."""
-        s, leaders = n.server, self._leader_logs[body["term"]]
+        leaders = self._leader_logs[body["term"]]
         previous, previous_term = _position(body, "prev_log_index", "prev_log_term")
         if previous is None:
             return 0
@@ -625,63 +612,100 @@ class Judge(Replay):
         # With a match_index, a node may take fewer entries than it is sent. etcd's does.
         match = end if match is None else match
         # If the log has the last of these entries, it has all of them, and nothing changes.
-        if match >= previous and not s.log.agrees(leaders, min(match, end)):
-            count = min(match, end) - previous
-            m = Message(
-                "AppendEntries", sender, s.name, s.term, None, previous, previous_term, count
-            )
-            before, s.request = s.log, Request(m, self._line, leaders, s.log, 0)
-            self.judge(self._event(n, "accept"))
-            s.request = None
-            if s.log is not before:
-                n.hidden = None
-        if not s.log.agrees(leaders, match):
+        if match >= previous and not n.log.agrees(leaders, min(match, end)):
+            log = spec.appends(n.log, leaders, previous, min(match, end))
+            if log is None:
+                reason = f"its own entry {previous} is from term {n.log.term_at(previous)}"
+                if previous > n.log.last:
+                    reason = f"its log ends at entry {n.log.last}"
+                description = (
+                    f"accepts an AppendEntries that follows entry {previous} of term "
+                    f"{previous_term}, although {reason}"
+                )
+                raise BrokenRuleError("log_matching", description, self._line)
+            n.log, n.hidden = log, None
+        if not n.log.agrees(leaders, match):
             description = f"acknowledges entry {match}, although it does not have the leader's"
             raise BrokenRuleError("log_matching", description)
         if match > n.stable:
             n.sure, n.stable, n.sure_line = max(n.sure, match), match, self._line
         return match
 
-    def _install_snapshot(self, n: _Node, body: _Body, match: int) -> int:
+    def _install_snapshot(self, n: NodeState, body: _Body, match: int) -> int:
         """Follows Figure 13 for an accepted snapshot. Returns the index that it acknowledges."""
-        s, leaders, last = n.server, self._leader_logs[body["term"]], body["last_included_index"]
+        leaders, last = self._leader_logs[body["term"]], body["last_included_index"]
         if body.get("done") is False:
             return 0
         # A node that has the last entry keeps its whole log (step 6). The others need not show the
         # snapshot at once, because a majority has its entries without them.
-        if not s.log.agrees(leaders, last):
-            s.log, n.hidden = leaders.prefix(last), None
+        if not n.log.agrees(leaders, last):
+            n.log, n.hidden = leaders.prefix(last), None
         n.installed = max(n.installed, last)
-        return int(max(match, last) if s.log.agrees(leaders, match) else last)
+        return int(max(match, last) if n.log.agrees(leaders, match) else last)
 
     # --- commits and applied values ---
 
-    def _judge_commit(self, n: _Node, log: Log, commit: int) -> None:
+    def _judge_commit(self, n: NodeState, log: Log, commit: int) -> None:
         """Judges that a node takes the first ``commit`` entries of ``log`` to be committed."""
-        s = n.server
-        if not self._follows_logs or commit <= s.commit:
+        if not self._follows_logs or commit <= n.commit:
             return
         if self._saw_unknown_kind and not self._entry_values:
             self._stop_following_logs(
                 "the program commits entries that no AppendEntries has carried"
             )
             return
-        if s.role == "leader" and log is s.log:
-            log = self._reveal_entries(n, s.term, commit)
-        rules.check_commit(commit, 0, log.last)
-        e = self._event(n)
-        known = self._commits and commit <= self._commits[-1][1].last
+        if n.is_leader and log is n.log:
+            log = self._reveal_entries(n, n.term, commit)
+        if not spec.may_commit(commit, log.last):
+            description = f"has the commit index {commit}, but its log ends at entry {log.last}"
+            raise BrokenRuleError("commit_within_log", description)
+        known = self._commits and commit <= self._commits[-1].log.last
         if not known and not any(log.agrees(x.allowed, commit) for x in self._nodes.values()):
-            if s.led == s.term:
-                self._count_replicas(s, commit)
+            if n.led == n.term:
+                self._count_replicas(n, commit)
             else:
                 description = f"commits entry {commit}, which no leader has committed"
                 raise BrokenRuleError("commit_follows_leader", description)
-        self._compare_with_commits(s, e, log, commit)
-        s.commit = commit
+        self._compare_with_commits(n, log, commit)
+        n.commit = commit
         # A leader has counted its own copy.
-        if s.led == s.term and n.stable < commit <= n.sure:
+        if n.led == n.term and n.stable < commit <= n.sure:
             n.stable = commit
+
+    def _count_replicas(self, n: NodeState, commit: int) -> None:
+        n.matched[n.name] = n.log.last
+
+        def holders(index: int) -> set[str]:
+            return {name for name, matched in n.matched.items() if matched >= index}
+
+        # An inherited entry is committed only together with the leader's first own entry.
+        counted = commit if spec.counts_copies(commit, n.inherited) else n.inherited + 1
+        if self._is_quorum(holders(counted)):
+            return
+        if self._is_quorum(holders(commit)):
+            description = (
+                f"commits entry {commit} from an earlier term by counting its copies, before a "
+                f"quorum has acknowledged an entry of its own term {n.term}"
+            )
+            raise BrokenRuleError("commit_in_own_term", description)
+        copies = self._no_quorum_text(holders(commit))
+        description = f"commits entry {commit} with acknowledgements from {copies}"
+        raise BrokenRuleError("commit_has_quorum", description)
+
+    def _compare_with_commits(self, n: NodeState, own: Log, commit: int) -> None:
+        """Compares the first ``commit`` entries of ``own`` with the cluster's committed log."""
+        if self._commits:
+            log, node, _, line = self._commits[-1]
+            index = min(commit, log.last)
+            if not spec.may_both_commit(own.agrees(log, index)):
+                description = (
+                    f"commits a different entry {index} than node {node} did "
+                    f"{self._name_line(line)}"
+                )
+                raise BrokenRuleError("state_machine_safety", description, line)
+            if commit <= log.last:
+                return
+        self._commits.append(Commit(own.prefix(commit), n.name, n.term, self._line))
 
     def _values_differ(self, one: Any, other: Any) -> bool:
         """Whether two values differ. Whatever was never proposed is a no-op."""
@@ -691,20 +715,19 @@ class Judge(Replay):
         return isinstance(value, (int, float)) and value in self._proposed_values
 
     def _committed_value(self, index: int) -> Any:
-        if self._commits and index <= (log := self._commits[-1][1]).last:
+        if self._commits and index <= (log := self._commits[-1].log).last:
             return self._entry_values.get((index, log.term_at(index)), (None,))[0]
         return self._applied_values.get(index, (None,))[0]
 
-    def _judge_apply(self, n: _Node, index: int, value: Any) -> None:
-        s = n.server
-        first, name, line = self._applied_values.setdefault(index, (value, s.name, self._line))
+    def _judge_apply(self, n: NodeState, index: int, value: Any) -> None:
+        first, name, line = self._applied_values.setdefault(index, (value, n.name, self._line))
         if self._values_differ(first, value):
             description = (
                 f"applies {_value_text(value)} at index {index}, but node {name} applied "
                 f"{_value_text(first)} there {self._name_line(line)}"
             )
             raise BrokenRuleError("state_machine_safety", description, line)
-        self._judge_commit(n, s.log, index)
+        self._judge_commit(n, n.log, index)
         if self._is_proposed(entry := self._committed_value(index)) and entry != value:
             description = (
                 f"applies {_value_text(value)} at index {index}, which holds {_value_text(entry)}"
@@ -748,11 +771,12 @@ def _check_commit_index(step: Step) -> None:
     """Raises if a node that reports its commit index lowers it."""
     commit = step.answer.get("commit_index")
     before = step.before.answer.get("commit_index") if step.before else None
-    if commit is None or before is None or commit >= before:
+    if commit is None or before is None or spec.moves_commit(before, commit):
         return
     # Taken literally, step 5 of AppendEntries in Figure 2 lowers it if the message ends early.
     if (_whole_number(step.request.get("message", {}), "leader_commit") or 0) <= before:
-        rules.check_commit(commit, before, None)
+        description = f"lowers its commit index from {before} to {commit} without a restart"
+        raise BrokenRuleError("commit_never_decreases", description)
 
 
 def _message_key(sender: str, receiver: str, body: _Body) -> Hashable:

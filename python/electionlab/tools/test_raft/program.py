@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import real_number, whole_number
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.tools.conform.spec import MAX_SERVERS
 from electionlab.tools.test_raft.judge import CHECKED, NO_CRASH, Judge
 from electionlab.tools.test_raft.process import Process, require_processes
 from electionlab.tools.test_raft.replicas import Replicas
@@ -20,6 +19,9 @@ from electionlab.tools.test_raft.steps import History, Step
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+#: The largest cluster. The lab's own Raft with a log has the same limit.
+MAX_NODES = 64
 
 
 def _rule_holds(rule: str, state: Any) -> bool:
@@ -31,7 +33,7 @@ def _rule_holds(rule: str, state: Any) -> bool:
 class Program(UserProtocol):
     """A Raft that runs as one process per node and speaks docs/reference/line_protocol.md.
 
-    It works like any other protocol, and the rules of `electionlab.conform` are its invariants. A
+    It works like any other protocol, and Raft's rules of safety are its invariants. A
     crash of a process breaks the invariant "no_crash". Every answer is recorded. To go on from an
     earlier state, a process loads a saved state, or starts again and repeats its requests.
 
@@ -100,7 +102,7 @@ class Program(UserProtocol):
         )
         if env is not None and not variables:
             raise ValueError(f"env={env!r}: must be a dict of strings, such as {{'DEBUG': '1'}}")
-        super().__init__(whole_number("nodes", nodes, 1, MAX_SERVERS))
+        super().__init__(whole_number("nodes", nodes, 1, MAX_NODES))
         self.command = [os.fspath(word) for word in command]
         self.env = None if env is None else {name: os.fspath(env[name]) for name in env}
         self.timeout_s = real_number("timeout_s", timeout_s, above=0)

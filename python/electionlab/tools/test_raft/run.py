@@ -453,7 +453,7 @@ class _Test:
         story, broken = Story(history), history.broken
         what, _, output = history.step.crash.partition("\n")
         before = len(Story(outcome.cluster.history).lines)
-        node = int(broken.server)
+        node = broken.node
         own = {n: s for n, s in enumerate(history.steps(), 1) if s.node == node and not s.crash}
         prints = dict(zip(own, program._replicas.prints(list(own.values())), strict=False))
         if len(prints) < len(own):

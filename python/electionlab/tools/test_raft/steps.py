@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from typing import Any
 
-from electionlab.tools.conform.rules import BrokenRuleError
+from electionlab.tools.test_raft.spec import BrokenRuleError
 
 
 class Step:

@@ -63,7 +63,7 @@ class Story:
         """Judges the run again, so that its violation is described by the steps of this story."""
         broken = self._judge().read(self._steps).broken
         assert broken is not None
-        return f"{self.at(broken.line)}, node {broken.server} {broken.description}"
+        return f"{self.at(broken.line)}, node {broken.node} {broken.description}"
 
 
 def is_idle(step: Step) -> bool:

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-from electionlab.tools.conform.rules import BrokenRuleError
 from electionlab.tools.test_raft import story
 from electionlab.tools.test_raft.judge import CHECKED, Judge
+from electionlab.tools.test_raft.spec import BrokenRuleError
 from electionlab.tools.test_raft.steps import History, Step
 
 Body = dict[str, Any]
@@ -117,6 +117,12 @@ def rival(run: Run) -> None:
     run.elects(2, 3, ask(2, 2, 1))
 
 
+def usurper(run: Run) -> None:
+    """Node 3 leads term 2 with an empty log. A stray reply keeps the judge from counting votes."""
+    run.says(2, {"kind": "RequestVoteReply", "term": 1, "vote_granted": True})
+    run.says(3, term=2, role="leader")
+
+
 Story = Callable[[Run], Any]
 BROKEN: dict[str, tuple[str, Story]] = {
     "a second vote after a restart": (
@@ -141,6 +147,13 @@ BROKEN: dict[str, tuple[str, Story]] = {
             r.gets(2, 3, vote, role="leader"),
         ),
     ),
+    "a refusal counts as a vote": (
+        "leader_has_quorum",
+        lambda r: (
+            r.says(3, ask(2), term=2),
+            r.gets(3, 2, r.replies(2, 3, ask(2), False), role="leader"),
+        ),
+    ),
     "a vote for a short log": (
         "vote_for_up_to_date_log",
         lambda r: (r.says(3, ask(2), term=2), r.replies(2, 3, ask(2))),
@@ -148,6 +161,10 @@ BROKEN: dict[str, tuple[str, Story]] = {
     "an old leader is obeyed": ("stale_term_rejected", lambda r: (rival(r), r.replies(3, 1, BOTH))),
     "a term is not adopted": ("newer_term_adopted", lambda r: r.replies(3, 1, BOTH, term=0)),
     "a heartbeat is not checked": ("log_matching", lambda r: r.copies(1, 3, append(1, (2, 1)))),
+    "entries follow one of another term": (
+        "log_matching",
+        lambda r: (rival(r), r.copies(2, 1, append(2, (3, 2), (2, None)))),
+    ),
     "too much is acknowledged": (
         "log_matching",
         lambda r: r.replies(3, 1, BOTH, reply={"match_index": 3}),
@@ -185,6 +202,19 @@ BROKEN: dict[str, tuple[str, Story]] = {
     "the commit index falls": (
         "commit_never_decreases",
         lambda r: (r.says(1, commit_index=2), r.says(1, commit_index=1)),
+    ),
+    "a leader lacks a committed entry": (
+        "leader_completeness",
+        lambda r: (r.says(1, commit_index=1), usurper(r)),
+    ),
+    "two entries are committed at one index": (
+        "state_machine_safety",
+        lambda r: (
+            usurper(r),
+            r.copies(3, 2, append(2, (0, 0), (2, 9))),
+            r.says(1, commit_index=1),
+            r.says(3, commit_index=1),
+        ),
     ),
     "a wrong value": ("state_machine_safety", lambda r: r.applies(2, (1, 8))),
     "a gap": ("applied_in_order", lambda r: r.applies(1, (2, 8))),
@@ -257,6 +287,21 @@ ALLOWED: dict[str, Story] = {
         r.says(1, early := append(1, (0, 0), commit=2)),
         r.replies(2, 1, early, commit_index=0),
     ),
+    "an old entry is committed with a new one": lambda r: (
+        old_entry(r),
+        r.copies(1, 2, append(2, (3, 1), (2, None))),
+        r.says(1, commit_index=4),
+    ),
+    "a late append leaves the log as it is": lambda r: (
+        r.copies(1, 2, append(1, (0, 0), (1, 7))),
+        r.says(2, last_log_index=2),
+    ),
+    "a conflict cuts the log": lambda r: (
+        r.says(1, last_log_index=6),
+        r.elects(2, 3, ask(2, 2, 1)),
+        r.copies(2, 1, append(2, (2, 1), (2, 9))),
+        r.says(1, ask(3, 3, 2), term=3),
+    ),
     "terms are skipped": lambda r: r.elects(2, 3, ask(10, 2, 1)),
 }
 
@@ -270,9 +315,24 @@ def test_a_violation_is_found_in_its_step(run: Run, name: str) -> None:
     print(broken.description)
     assert broken.rule == rule
     assert rule in CHECKED
-    assert (broken.server, broken.line) == (str(run.history.step.node), run.history.length)
-    # A user of test-raft sees steps and nodes, but not the lines and servers of a record.
+    assert (broken.node, broken.line) == (run.history.step.node, run.history.length)
+    # A user of test-raft sees steps and nodes, but not the judge's lines.
     assert not {"line", "server"} & set(story.Story(run.history).violation().split())
+
+
+def test_each_rule_has_a_run_that_breaks_it() -> None:
+    assert {rule for rule, _ in BROKEN.values()} == set(CHECKED)
+
+
+def test_a_second_vote_names_the_step_of_the_first(run: Run) -> None:
+    run.says(1, request := ask(2, 2, 1), term=2, role="follower")
+    run.says(2, request, term=2)
+    run.replies(3, 1, request)
+    first = run.history.length
+    run.start(3, 2)
+    with pytest.raises(BrokenRuleError) as caught:
+        run.replies(3, 2, request)
+    assert (caught.value.rule, caught.value.earlier) == ("one_vote_per_term", first)
 
 
 def test_a_violation_quotes_the_programs_own_text_unchanged(run: Run) -> None:

@@ -1,4 +1,4 @@
-"""The predicates of `spec` and the engine's Raft give the same answer to every small question."""
+"""The rules as predicates and the engine's Raft give the same answer to every small question."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.tools.conform import spec
-from electionlab.tools.conform.record import NOBODY, Log, Message
-from tests.python.tools.conform import engine_answers as engine
+from electionlab.tools.test_raft import spec
+from electionlab.tools.test_raft.program import MAX_NODES
+from electionlab.tools.test_raft.state import NOBODY
+from tests.python.protocols.raft_rules import engine_answers as engine
+from tests.python.protocols.raft_rules import full_spec
+from tests.python.protocols.raft_rules.events import log_of
 
 NUMBERS, BOTH, ROLES = (1, 2, 3), (False, True), ("follower", "candidate", "leader")
 ENDS = list(product(NUMBERS, NUMBERS))
@@ -45,20 +48,14 @@ QUORUMS = [("majority", voters) for voters in SHAPES] + [
 @pytest.mark.filterwarnings("ignore:AddLearner had no effect")
 @pytest.mark.parametrize("name", ARGUMENTS)
 def test_the_engine_agrees_with_a_simple_predicate(name: str) -> None:
+    predicate = getattr(spec, name, None) or getattr(full_spec, name)
     for case in product(*ARGUMENTS[name]):
-        assert getattr(spec, name)(*case) == getattr(engine, name)(*case), case
+        assert predicate(*case) == getattr(engine, name)(*case), case
 
 
 def test_the_engine_agrees_on_two_leaders_and_on_the_largest_cluster() -> None:
     assert spec.may_share_term("a", "b") == engine.may_share_term()
-    assert el.RaftLog.about["max_nodes"] == spec.MAX_SERVERS
-
-
-def log_of(terms: Sequence[int]) -> Log:
-    log = Log()
-    for term in terms:
-        log = log.extended(log.last + 1, term)
-    return log
+    assert el.RaftLog.about["max_nodes"] == MAX_NODES
 
 
 @pytest.mark.slow
@@ -70,16 +67,15 @@ def test_the_engine_agrees_on_what_a_follower_appends() -> None:
             continue  # Log Matching rules out this pair.
         indexes = range(len(leaders) + 1)
         for (previous, end), commit in product(combinations_with_replacement(indexes, 2), indexes):
-            m = Message("AppendEntries", "a", "b", 2, None, previous, None, end - previous, commit)
-            case = log_of(own), log_of(leaders), m
-            assert spec.appends(*case) == engine.appends(*case), case
+            case = log_of(own), log_of(leaders), previous, end, commit
+            assert full_spec.appends(*case) == engine.appends(*case), case
 
 
 @pytest.mark.parametrize(("quorum", "voters"), QUORUMS, ids=str)
 def test_the_engine_agrees_on_who_runs_and_wins(quorum: Any, voters: Any) -> None:
-    ours, theirs = spec.Quorums(SERVERS, quorum), engine.Quorums(SERVERS, json.dumps(quorum))
+    ours, theirs = full_spec.Quorums(SERVERS, quorum), engine.Quorums(SERVERS, json.dumps(quorum))
     for server in SERVERS:
-        assert spec.runs(server, voters) == theirs.runs(server, voters), server
+        assert full_spec.runs(server, voters) == theirs.runs(server, voters), server
         for granted in map(frozenset, GROUPS):
             case = server, voters, granted
             assert ours.wins(*case) == theirs.wins(*case), case
@@ -87,7 +83,7 @@ def test_the_engine_agrees_on_who_runs_and_wins(quorum: Any, voters: Any) -> Non
 
 @pytest.mark.parametrize(("quorum", "voters"), QUORUMS, ids=str)
 def test_the_engine_agrees_on_what_a_leader_commits(quorum: Any, voters: Any) -> None:
-    ours, theirs = spec.Quorums(SERVERS, quorum), engine.Quorums(SERVERS, json.dumps(quorum))
+    ours, theirs = full_spec.Quorums(SERVERS, quorum), engine.Quorums(SERVERS, json.dumps(quorum))
     for matched in product((0, 1, 2), repeat=4):
         allowed = [
             index
@@ -102,4 +98,4 @@ def test_the_engine_agrees_on_what_a_leader_commits(quorum: Any, voters: Any) ->
 def test_the_engine_agrees_on_the_steps_of_a_change_of_members(before: Any) -> None:
     theirs = engine.Quorums(SERVERS, '"majority"')
     for after in product(GROUPS[1:], [(), before[0], ("d",)]):
-        assert spec.may_follow(before, after) == theirs.may_follow(before, after), after
+        assert full_spec.may_follow(before, after) == theirs.may_follow(before, after), after

@@ -1,4 +1,4 @@
-"""Puts the questions of `electionlab.tools.conform.spec` to the engine's own Raft.
+"""Puts the questions of `spec` and `full_spec` to the engine's own Raft.
 
 Each function puts one node of a simulated `electionlab.RaftLog` cluster into some state and gives
 it one input. The function then inspects the node's reaction, or checks whether an invariant is
@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import RaftLog
-from electionlab.tools.conform.record import NOBODY, Log, Message, Voters
-from electionlab.tools.conform.spec import Appended
+from electionlab.tools.test_raft.state import NOBODY, Log
+from tests.python.protocols.raft_rules.full_spec import Appended, Voters
 
 _cached = functools.lru_cache(maxsize=50_000)
 
@@ -115,7 +115,7 @@ def _appends(
     return (changed, reply["index"], node["commit_index"]) if reply["success"] else None
 
 
-def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
+def appends(own: Log, leaders: Log, previous: int, end: int, commit: int) -> Appended | None:
     """Simulates a follower with the log ``own`` that receives a message from its leader.
 
     Returns the follower's new state, or None if the follower rejects the message.
@@ -124,8 +124,6 @@ def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
     simulated log short, all entries between two such indexes are merged into one entry. That entry
     has term 2 if it matches the leader's log, and term 1 otherwise.
     """
-    previous, commit = message.at or 0, message.commit or 0
-    end = previous + message.entries
     points = sorted({0, previous, end, commit, own.last})
     log = tuple(1 + own.agrees(leaders, i) for i in points if 0 < i <= own.last)
     answer = _appends(log, points.index(previous), points.index(end), points.index(commit))

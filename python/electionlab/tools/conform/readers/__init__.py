@@ -1,1 +1,0 @@
-"""Readers for the formats in which implementations of Raft record their events."""
