@@ -26,8 +26,9 @@ from bench.servers.calibration.run import calibrate
 from bench.servers.client_faults.harness import Trial
 from bench.servers.client_faults.mistakes import provoke
 from bench.servers.etcd import EtcdCluster
+from bench.servers.recorder import Recorder
 from electionlab.plot.style import write_title
-from electionlab.traces.observed import ObservedTrace, Recorder
+from electionlab.traces.observed import ObservedTrace
 
 ROOT = Path(__file__).resolve().parents[2]
 IMAGES = ROOT / "docs" / "images"

@@ -17,9 +17,10 @@ from bench.servers.harness.log_files import log_tail, new_lines
 from bench.servers.harness.processes import Processes, ServerError
 from bench.servers.harness.proxy_client import ProxiedLinks
 from bench.servers.logs import LogEvent, Patterns, RoleObservation, event_in
+from bench.servers.recorder import Recorder
 from electionlab._util import system
 from electionlab._util.validation import milliseconds, whole_number
-from electionlab.traces.observed import ObservedTrace, Recorder
+from electionlab.traces.observed import ObservedTrace
 
 if TYPE_CHECKING:
     from pathlib import Path

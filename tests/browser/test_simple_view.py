@@ -13,8 +13,8 @@ import pytest
 from playwright.sync_api import expect
 
 import electionlab as el
+from bench.servers.recorder import Recorder
 from electionlab.debugger import Session
-from electionlab.traces.observed import Recorder
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
 from tests.browser.views import (

@@ -24,6 +24,7 @@ import electionlab as el
 from bench.servers.calibration.result import Measured
 from bench.servers.etcd import EtcdCluster
 from bench.servers.logs import RoleObservation
+from bench.servers.recorder import Recorder
 from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab._util import untrusted
 from electionlab.classroom.submissions import read_seeds
@@ -31,7 +32,6 @@ from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.sweeps import journal
 from electionlab.sweeps.result import _METADATA_KEY, Sweep
 from electionlab.tools.advise.prometheus import read_metrics
-from electionlab.traces.observed import Recorder
 
 ROOT = Path(__file__).resolve().parents[2]
 FOUND = Path(__file__).with_name("found")
@@ -127,12 +127,10 @@ def _traces() -> list[bytes]:
 
 
 def _observed() -> list[bytes]:
-    recorder = Recorder("etcd", 3, {"server": "etcd 3.5"}, services=["key"], messages=["Write"])
+    recorder = Recorder("etcd", 3, {"server": "etcd 3.5"})
     recorder.view(0, 1, "leader", 1, 2)
-    recorder.add(5, "send", node=1, peer=4, message=0, message_kind="Write", fields={"token": 1})
-    recorder.add(6, "deliver", node=4, peer=1, message=0, message_kind="Write", other_ns=5)
     recorder.add(7, "action", node=1, action="crash")
-    recorder.add(8, "note", node=2, text="says something")
+    recorder.add(8, "action", action="partition", fields={"groups": [[1], [2, 3]]})
     return [_body(recorder.trace(100))]
 
 

@@ -72,9 +72,7 @@ def saved_run(
     head["opens_at"] = next((row["step"] for row in rows if row["kind"] == "violation"), 0)
     lines = itertools.chain([head | {"bookmarks": marks}], rows, _cluster_states(events, trace))
     if title is None and isinstance(trace, ObservedTrace):
-        names = enumerate(trace.recipe["observed"].get("names", ()), start=1)
-        server = str(trace.system.get("server", trace.protocol))
-        title = ", ".join([server, *(f"node {node} is {name}" for node, name in names)])
+        title = str(trace.system.get("server", trace.protocol))
     recording = "".join(json.dumps(line) + "\n" for line in lines)
     return SavedRun(name_of(trace) if title is None else title, trace, recording)
 

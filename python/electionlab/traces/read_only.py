@@ -63,7 +63,9 @@ class _Rows:
 
     def entry(self, row: int) -> dict[str, Any]:
         text = self.text(row)
-        return {**self._rows[row], **({"text": text} if text else {})}
+        # Text that somebody has added to the file is not escaped, so it is not passed on.
+        data = {name: value for name, value in self._rows[row].items() if name != "text"}
+        return {**data, **({"text": text} if text else {})}
 
     def columns(self) -> dict[str, npt.NDArray[Any]]:
         return dict(self._columns)
@@ -117,7 +119,7 @@ class _Rows:
             text, sign = _core.message_label(self._protocol, kind, entry.get("fields"), receiver)
         except ValueError:  # a file may hold fields that the engine cannot represent
             return kind, "ask"
-        # A placeholder is left if the log of a real system does not tell that field.
+        # A placeholder is left if a file of another version lacks that field.
         return kind if "{" in text else shown(text), sign
 
     def action(self, row: int) -> dict[str, Any] | None:
@@ -128,10 +130,10 @@ class _Rows:
         return {"action": entry["action"], **node, **entry.get("fields", {})}
 
     def text(self, row: int) -> str:
-        """Returns a row's text. A saved simulation has no sentences, so its data stand in."""
+        """Returns a row's text. A trace file has no sentences, so its data stand in."""
         entry = self._rows[row]
-        if "text" in entry or entry["kind"] not in ("note", "violation", "action"):
-            return shown(entry.get("text", ""))
+        if entry["kind"] not in ("note", "violation", "action"):
+            return ""
         fields = fields_in_words(entry.get("fields", {}))
         parts = [entry.get("invariant"), entry.get("note"), fields]
         return shown(": ".join(part for part in parts if part))
@@ -168,7 +170,7 @@ class _Rows:
             case "wait":
                 queued = f"{message} from {peer}" if message else timer or "its start"
                 return f"{node}: {queued} is queued"
-            case "violation" if "invariant" in entry:
+            case "violation":
                 return f"VIOLATION at {node}: {self.text(row)}"
             case kind:
                 return f"{node}: {self.text(row) or kind}"
@@ -204,11 +206,8 @@ class ReadOnlyTrace(Trace):
         self.actors = self.nodes + len(about["services"])
         self.seed = run_seed({"seed": 0, **header["config"]})
         names = [f"node {label}" for label in self.labels]
-        if "observed" in header:
-            names[self.nodes :] = about["services"]
         # The base class expects the engine's trace here. `_Rows` has the same methods.
         declared = "" if header["protocol"].get("in_python") else self.protocol
-        declared = "raft_log" if declared == "etcd" else declared  # etcd's logs use Raft's kinds
         rows_of = _Rows(self._rows, about, dict(zip(self.labels, names, strict=True)), declared)
         self._core = cast(_core.Trace, rows_of)
 

@@ -92,7 +92,6 @@ class Flight:
 def actor_names(trace: Trace) -> list[str]:
     """Returns a display name for each node, such as "node 1" or "lease manager"."""
     names = [f"node {node}" for node in trace.labels[: trace.nodes]]
-    names = list(trace.recipe.get("observed", {}).get("names", names))
     services: list[str] = trace._about["services"]
     for place, kind in enumerate(services):
         several = services.count(kind) > 1
@@ -510,7 +509,7 @@ def _message_outcome(copies: Sequence[Flight]) -> tuple[float, str, str | None, 
         return min(handled), "delivered", None, len(handled)
     if queued := [copy.queued for copy in copies if copy.fate == "flying"]:
         return math.nan, "queued" if any(queued) else "in flight", None, 0
-    # A log of a real system may show a message that is sent, and nothing more about it.
+    # A read-only trace may show a message that is sent, and nothing more about it.
     return (math.nan, "lost", copies[-1].fate, 0) if copies else (math.nan, "unknown", None, 0)
 
 

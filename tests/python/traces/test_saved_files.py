@@ -172,6 +172,19 @@ def test_a_read_only_ring_keeps_its_order(tmp_path: Path) -> None:
     assert read_only(path).topology == cluster.trace.topology
 
 
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        (put("about", "services", ["x"] * 2000), "at most 1000"),
+        (put("about", "messages", {"a\nb": []}), "must be plain text"),
+    ],
+)
+def test_the_names_in_a_header_have_limits(change: Change, said: str, tmp_path: Path) -> None:
+    path = saved(split().trace, tmp_path / "run.jsonl", OTHER_EVENTS, change)
+    with pytest.raises(el.types.TraceError, match=said):
+        el.Trace.load(path)
+
+
 def test_a_trace_opens_without_its_library(tmp_path: Path) -> None:
     library = put("protocol", "library", "mine.so")
     trace = read_only(saved(split().trace, tmp_path / "run.jsonl", RENAMED_PROTOCOL, library))

@@ -18,12 +18,12 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from bench.servers.calibration.result import Measured
+from bench.servers.recorder import Recorder
 from electionlab import _core
 from electionlab._util import system, untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli import app
 from electionlab.sweeps.result import Sweep
-from electionlab.traces.observed import Recorder
 from tests.support import ROOT
 from tests.waiting import ctrl_c_after
 
@@ -275,10 +275,9 @@ def test_a_scenario_cannot_print_terminal_control_codes(tmp_path: Path) -> None:
 
 
 def _observed(change: Callable[[dict[str, Any], list[dict[str, Any]]], object]) -> bytes:
-    recorder = Recorder("etcd", 3, {"server": "etcd"}, messages=["Write"])
+    recorder = Recorder("etcd", 3, {"server": "etcd"})
     recorder.view(0, 1, "leader", 1, 2)
-    recorder.add(5, "send", node=1, peer=2, message=0, message_kind="Write", other_ns=9)
-    recorder.add(7, "note", node=1, text="says something")
+    recorder.add(5, "action", node=1, action="crash")
     lines = [json.loads(line) for line in recorder.trace(100).file_lines()][:-1]
     change(lines[0], lines[1:])
     return _with_checksum(lines[0], "".join(json.dumps(row) + "\n" for row in lines[1:]))
@@ -290,8 +289,6 @@ def _observed(change: Callable[[dict[str, Any], list[dict[str, Any]]], object]) 
         (lambda h, rows: None, ""),
         (lambda h, rows: h["protocol"].update(name="e\x1b[8m"), "must be plain text"),
         (lambda h, rows: h["protocol"].update(nodes=0), "nodes=0"),
-        (lambda h, rows: h["observed"].update(services=["x"] * 2000), "at most 1000"),
-        (lambda h, rows: h["observed"].update(messages=["a\nb", "Write"]), "must be plain text"),
         (lambda h, rows: h["observed"]["system"].update(server="\u202e"), "must be plain text"),
         (lambda h, rows: h.update(end_ns=1e300), "end_ns=1e"),
         (lambda h, rows: rows[0].update(epoch=2**63), "epoch="),
@@ -310,7 +307,7 @@ def test_traces_of_real_servers_have_size_limits(
     path = tmp_path / "real.jsonl"
     path.write_bytes(_observed(change))
     if not said:
-        assert "says something" in str(el.Trace.load(path))
+        assert "crash node 1" in str(el.Trace.load(path))
         return
     with pytest.raises(el.types.TraceError, match=said):
         el.Trace.load(path)
@@ -318,8 +315,7 @@ def test_traces_of_real_servers_have_size_limits(
 
 def test_a_recorder_escapes_control_characters_from_servers() -> None:
     recorder = Recorder("etcd", 1, {"server": "etcd\x1b[8m"})
-    recorder.add(0, "note", node=1, text="a\nnode 1 acts as leader")
-    assert str(recorder.trace(1)).endswith("node 1: a\\nnode 1 acts as leader")
+    assert recorder.trace(1).system == {"server": "etcd\\x1b[8m"}
 
 
 @pytest.mark.parametrize("kind", ["partition", "set_link", "at"])
