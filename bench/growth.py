@@ -218,9 +218,10 @@ def plot(rows: list[Row], file: Path) -> None:
     import matplotlib
 
     matplotlib.use("agg")
+    sys.path.append(str(ROOT))
+    from dev.generate import small_png
     from electionlab.plot import style
     from electionlab.plot.layout import fit
-    from electionlab.plot.saving import save
 
     rates: dict[str, dict[int, float]] = {}
     for r in rows:
@@ -260,7 +261,7 @@ def plot(rows: list[Row], file: Path) -> None:
         "one line for each protocol; a stable leader, one thread",
     )
     fit(ax.get_figure(root=True), None)
-    save(ax, file, dpi=110)
+    small_png.write_figure(ax, file, dpi=110)
 
 
 def measure(

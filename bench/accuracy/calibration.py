@@ -19,7 +19,7 @@ os.environ.setdefault("MPLBACKEND", "Agg")
 
 import matplotlib.pyplot as plt
 
-sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers and dev.generate
 
 from bench.servers.calibration.plot import plot_calibration, plot_formula
 from bench.servers.calibration.run import calibrate
@@ -27,6 +27,7 @@ from bench.servers.client_faults.harness import Trial
 from bench.servers.client_faults.mistakes import provoke
 from bench.servers.etcd import EtcdCluster
 from bench.servers.recorder import Recorder
+from dev.generate import small_png
 from electionlab.plot.style import write_title
 from electionlab.traces.observed import ObservedTrace
 
@@ -41,8 +42,7 @@ def save(trace: Any, name: str, title: str) -> None:
     first = next(row for row in rows if row["kind"] == "leader")
     ax = trace.plot(start_ms=max(0.0, first["time_ns"] / 1e6 - 150))
     write_title(ax, title)
-    ax.figure.savefig(IMAGES / f"{name}.png", dpi=100, bbox_inches="tight")
-    plt.close(ax.figure)
+    small_png.write_figure(ax, IMAGES / f"{name}.png", dpi=100, bbox_inches="tight")
 
 
 def servers() -> None:
@@ -117,8 +117,7 @@ def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
         draw(calibrate(MEASURED / f"{measured}.json"), ax=ax)
         write_title(ax, None, title)
     figure.tight_layout()
-    figure.savefig(IMAGES / f"{name}.png", dpi=100)
-    plt.close(figure)
+    small_png.write_figure(figure, IMAGES / f"{name}.png", dpi=100)
 
 
 def etcd_downtimes() -> None:

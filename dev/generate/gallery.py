@@ -17,6 +17,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+import small_png
+
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/reference/gallery.md"
 MADE_BY = ROOT / "docs" / "images" / "gallery" / "made_by.json"
@@ -35,8 +37,6 @@ def pictures(text: str) -> list[tuple[str, str]]:
 
 def make(text: str, folder: Path) -> None:
     """Runs the page's code and writes its images into a folder."""
-    from electionlab.plot.saving import save
-
     space: dict[str, Any] = {}
     for match in BLOCK.finditer(text):
         if match["code"]:
@@ -46,8 +46,7 @@ def make(text: str, folder: Path) -> None:
         target.parent.mkdir(parents=True, exist_ok=True)
         picture = space.pop("picture")
         axes = picture[0] if isinstance(picture, (list, tuple)) else picture
-        save(axes, target, dpi=110)
-        print(target.name, target.stat().st_size // 1000, "kB")
+        small_png.write_figure(axes, target, dpi=110)
 
 
 def main() -> int:

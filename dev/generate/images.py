@@ -15,6 +15,7 @@ import re
 import shlex
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -23,26 +24,30 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
 import advice_accuracy
 import published
+import small_png
 from matplotlib.figure import Figure
-from PIL import Image
 
 import electionlab as el
 from electionlab._util.palette import INK, LEAD, ROLES, SOFT_INK
 from electionlab.plot.layout import fit
-from electionlab.plot.saving import save
 from electionlab.plot.style import write_title
 from electionlab.studies.comparison import plot
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 
-def keep(name: str, ax: Any) -> None:
-    print(save(ax, DOCS / "images" / f"{name}.png", dpi=110).name, flush=True)
+def keep(name: str, ax: Any, dpi: int = 110) -> None:
+    small_png.write_figure(ax, DOCS / "images" / f"{name}.png", dpi=dpi)
 
 
 def command(line: str) -> None:
-    arguments = [sys.executable, "-m", "electionlab", *shlex.split(line.replace("\\\n", " "))]
-    subprocess.run(arguments, cwd=DOCS.parent, check=True, stdout=subprocess.DEVNULL)
+    """Runs a command that ends in ``--plot FILE``, and keeps its picture in that file."""
+    *words, target = shlex.split(line.replace("\\\n", " "))
+    with tempfile.TemporaryDirectory() as folder:
+        drawn = Path(folder, "plot.png")
+        arguments = [sys.executable, "-m", "electionlab", *words, drawn]
+        subprocess.run(arguments, cwd=DOCS.parent, check=True, stdout=subprocess.DEVNULL)
+        small_png.write(drawn.read_bytes(), DOCS.parent / target)
 
 
 def example(page: str, containing: str) -> dict[str, Any]:
@@ -67,7 +72,7 @@ def first_page() -> None:
     trace.plot(ax=ax, zoom=True, start_ms=270, kinds=["VoteRequest", "VoteReply"], state=False)
     write_title(ax, "The leader crashes, and another is elected", "")
     ax.set_xlabel("time (ms), stretched during the election")
-    save(ax, DOCS / "images/thumbnails/script.png", dpi=220)
+    keep("thumbnails/script", ax, dpi=220)
 
     sweep = example("../README.md", "timeouts.png")
     p99_ms = sweep["result"].estimates("agreed_ms", "p99")["value_ms"]
@@ -82,7 +87,7 @@ def first_page() -> None:
     ax.tick_params(length=0, pad=8, colors=SOFT_INK)
     ax.invert_yaxis()
     write_title(ax, f"Timeouts of {ranges[p99_ms.argmin()]} recover fastest")
-    save(ax, DOCS / "images/thumbnails/sweep.png", dpi=220)
+    keep("thumbnails/sweep", ax, dpi=220)
 
 
 def runs() -> None:
@@ -91,8 +96,6 @@ def runs() -> None:
         text = page.read_text(encoding="utf-8")
         for line in re.findall(r"^electionlab (run (?:.*\\\n)*.*--plot docs/\S+)$", text, re.M):
             command(line)
-            path = DOCS.parent / line.split()[-1]
-            Image.open(path).convert("RGB").quantize(240).save(path, optimize=True)
 
 
 def cases() -> None:

@@ -22,7 +22,6 @@ import argparse
 import base64
 import difflib
 import html
-import io
 import os
 import re
 import sys
@@ -32,9 +31,9 @@ from pathlib import Path
 from typing import Any
 
 import nbformat
+import small_png
 from nbclient import NotebookClient
 from nbformat import NotebookNode
-from PIL import Image
 
 FOLDER = Path(__file__).resolve().parents[2] / "notebooks"
 #: Seconds that a cell may take on a slow or busy machine; whole notebooks need a few.
@@ -139,10 +138,9 @@ def is_still(output: NotebookNode) -> bool:
 
 def set_still(cell: NotebookNode, png: bytes, width_px: int) -> None:
     """Stores a screenshot of the cell's widget below its other outputs."""
-    # A screenshot is mostly background, and the octree keeps the colours of its few thin lines.
     still = nbformat.v4.new_output(
         "display_data",
-        {"image/png": _palette_png(png, Image.Quantize.FASTOCTREE)},
+        {"image/png": _palette_png(png, _pictures_in(str(cell.outputs)))},
         metadata={"still": True, "image/png": {"width": width_px}},
     )
     cell.outputs = [*(output for output in cell.outputs if not is_still(output)), still]
@@ -150,13 +148,14 @@ def set_still(cell: NotebookNode, png: bytes, width_px: int) -> None:
 
 def write(path: Path, notebook: NotebookNode) -> None:
     """Writes a notebook with nothing in it that changes from one execution to the next."""
+    earlier = _pictures_in(path.read_text(encoding="utf-8")) if path.exists() else []
     notebook.metadata = nbformat.from_dict(METADATA)
     for number, cell in enumerate(notebook.cells):
         cell.id = f"cell-{number:02}"
         tags = cell.metadata.get("tags")
         cell.metadata = nbformat.from_dict({"tags": tags} if tags else {})
         if cell.cell_type == "code":
-            cell.outputs = [_small(output) for output in _merged(cell.outputs)]
+            cell.outputs = [_small(output, earlier) for output in _merged(cell.outputs)]
             if has_tag(cell, "answer"):
                 cell.outputs = [_folded(cell)]
     nbformat.validate(notebook)
@@ -250,19 +249,21 @@ def _folded(cell: NotebookNode) -> NotebookNode:
     )
 
 
-def _small(output: NotebookNode) -> NotebookNode:
-    """Reduces the output's image to 256 colours, which makes it a third of the size."""
+def _small(output: NotebookNode, earlier: list[bytes]) -> NotebookNode:
+    """Reduces the output's image to 256 colours, or reuses an earlier one that looks the same."""
     data: dict[str, Any] = output.get("data", {})
     if "image/png" in data and not is_still(output):
-        data["image/png"] = _palette_png(base64.b64decode(data["image/png"]))
+        data["image/png"] = _palette_png(base64.b64decode(data["image/png"]), earlier)
     return output
 
 
-def _palette_png(png: bytes, method: Image.Quantize | None = None) -> str:
-    small = io.BytesIO()
-    picture = Image.open(io.BytesIO(png)).convert("RGB")
-    picture.quantize(256, method, dither=Image.Dither.NONE).save(small, "png", optimize=True)
-    return base64.b64encode(small.getvalue()).decode() + "\n"
+def _palette_png(png: bytes, earlier: list[bytes]) -> str:
+    return base64.b64encode(small_png.encode(png, earlier)).decode() + "\n"
+
+
+def _pictures_in(text: str) -> list[bytes]:
+    """Finds PNG files by their signature in base64, so it also finds those in folded answers."""
+    return [base64.b64decode(png) for png in re.findall(r"iVBORw0KGgo[\w+/]+=*", text)]
 
 
 if __name__ == "__main__":

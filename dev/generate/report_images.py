@@ -13,6 +13,7 @@ os.environ.setdefault("MPLBACKEND", "Agg")
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
 import matplotlib.pyplot as plt
+import small_png
 from public_reports import CASES
 
 from electionlab.plot.style import write_title
@@ -86,12 +87,8 @@ def draw(name: str) -> Any:
 def main() -> None:
     PAGE.write_text(filled(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
     for name in SHOWN:
-        draw(name).savefig(
-            IMAGES / f"{name}.png",
-            dpi=100,
-            bbox_inches="tight",
-            metadata={"Comment": runs_of(name)},
-        )
+        path = IMAGES / f"{name}.png"
+        small_png.write_figure(draw(name), path, runs_of(name), dpi=100, bbox_inches="tight")
 
 
 if __name__ == "__main__":

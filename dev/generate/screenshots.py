@@ -25,6 +25,7 @@ from typing import Any
 
 import nbformat
 import notebooks
+import small_png
 from PIL import Image, ImageChops, ImageOps
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -91,18 +92,18 @@ def write_docs(browser: Any) -> None:
         cluster.trace.to_html(Path(folder, "raft.html"))
         watched.page.goto(f"{Path(folder, 'raft.html').as_uri()}#1@188")
         watched.page.wait_for_selector(".el-caption:not(:empty)")
-        watched.page.screenshot(path=DOCS / "debugger_simple.png")
+        small_png.write(watched.page.screenshot(), DOCS / "debugger_simple.png")
     view = {"width": 1280, "height": 720}
     with Watched(browser, viewport=view, color_scheme="light") as watched:
         session = session_in_progress("raft", 5)
         watched.show(session)
         cause_failover(watched, session)
-        watched.page.screenshot(path=DOCS / "debugger.png")
+        small_png.write(watched.page.screenshot(), DOCS / "debugger.png")
     with Watched(browser, viewport=view, color_scheme="light") as watched:
         session = session_in_progress("zk_recipe", 4)
         watched.show(session)
         cause_failover(watched, session)
-        watched.page.screenshot(path=DOCS / "debugger_service.png")
+        small_png.write(watched.page.screenshot(), DOCS / "debugger_service.png")
     with Watched(browser, viewport=view, color_scheme="light") as watched:
         session = session_in_progress("raft", 5)
         watched.show(session)
@@ -116,7 +117,7 @@ def write_docs(browser: Any) -> None:
         compare(page)
         page.wait_for_selector("[data-since=there] >> nth=0")
         page.wait_for_timeout(300)
-        page.screenshot(path=DOCS / "debugger_branches.png")
+        small_png.write(page.screenshot(), DOCS / "debugger_branches.png")
 
 
 def write_logs(browser: Any) -> None:
@@ -135,7 +136,7 @@ def write_logs(browser: Any) -> None:
     with Watched(browser, viewport=view, color_scheme="light", reduced_motion="reduce") as watched:
         watched.show(Session(cluster), view="simple")
         watched.page.wait_for_selector(".el-cell >> text=102")
-        watched.page.screenshot(path=DOCS / "debugger_logs.png")
+        small_png.write(watched.page.screenshot(), DOCS / "debugger_logs.png")
 
 
 def write_playground(browser: Any) -> None:
@@ -154,7 +155,7 @@ def write_playground(browser: Any) -> None:
                 watched.page.wait_for_selector(".el-caption:not(:empty)")
                 shot = Image.open(io.BytesIO(watched.page.screenshot()))
             picture.paste(shot.resize((width * 720 // height, 720)), (left, 0))
-    picture.save(DOCS / "playground.png", optimize=True)
+    small_png.write(picture, DOCS / "playground.png")
 
 
 def write_thumbnail(page: Any, selector: str, name: str, size: tuple[int, int]) -> None:
@@ -164,8 +165,8 @@ def write_thumbnail(page: Any, selector: str, name: str, size: tuple[int, int]) 
     shot = shot.crop((0, 0, shot.width, shot.height - 4))
     paper = shot.getpixel((0, 0))
     drawn = ImageChops.difference(shot, Image.new(shot.mode, shot.size, paper)).getbbox()
-    small = ImageOps.pad(shot.crop(drawn), size, color=paper).quantize(256)
-    small.save(DOCS / "thumbnails" / f"{name}.png", optimize=True)
+    small = ImageOps.pad(shot.crop(drawn), size, color=paper)
+    small_png.write(small, DOCS / "thumbnails" / f"{name}.png")
 
 
 def write_articles(browser: Any) -> None:
@@ -197,7 +198,7 @@ def write_jupyterlite(browser: Any) -> None:
         lite.replace_the_leader(page)
         page.mouse.move(0, 0)
         page.locator(".jp-CodeCell").first.evaluate("cell => cell.scrollIntoView()")
-        page.screenshot(path=DOCS / "jupyterlite.png")
+        small_png.write(page.screenshot(), DOCS / "jupyterlite.png")
 
 
 def write_stills(browser: Any, prefixes: list[str]) -> None:

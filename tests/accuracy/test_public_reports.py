@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import importlib.util
 import re
-from typing import Any
+import sys
 
 import pytest
 from PIL import Image
@@ -12,17 +11,10 @@ from public_reports import CASES
 
 from tests.support import ROOT
 
+sys.path.append(str(ROOT / "dev/generate"))
 
-def _writer() -> Any:
-    spec = importlib.util.spec_from_file_location("reports", ROOT / "dev/generate/report_images.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+import report_images as reports
 
-
-reports = _writer()
 TEXT = reports.PAGE.read_text(encoding="utf-8")
 
 

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
 import sys
 
 from tests.support import ROOT
 
+sys.path.append(str(ROOT / "dev/generate"))
+
+import gallery
+
 PAGE = ROOT / "docs/reference/gallery.md"
-_spec = importlib.util.spec_from_file_location("gallery_page", ROOT / "dev/generate/gallery.py")
-assert _spec is not None
-assert _spec.loader is not None
-gallery = importlib.util.module_from_spec(_spec)
-sys.modules["gallery_page"] = gallery
-_spec.loader.exec_module(gallery)
 
 
 def test_no_image_is_stale() -> None:
