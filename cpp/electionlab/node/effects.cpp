@@ -35,11 +35,11 @@ void EffectBuffer::add_note(const char* format, std::int64_t first, std::int64_t
 void EffectBuffer::clean_up() {
     drop_sends();
     notes_.clear();
-    needs_cleanup_ = !message_->is_plain();
+    needs_cleanup_ = !message_->is_trivial();
 }
 
 void EffectBuffer::drop_sends() {
-    for (std::byte* at = begin_; at != end_ && !message_->is_plain(); at += stride_) {
+    for (std::byte* at = begin_; at != end_ && !message_->is_trivial(); at += stride_) {
         message_->destroy(at + sizeof(Head));
     }
     end_ = begin_;

@@ -19,15 +19,15 @@ class ValueType {
     /// Values are aligned to this many bytes, and their sizes are rounded up to a multiple of it.
     static constexpr std::size_t alignment = 8;
 
-    ValueType(std::size_t size, bool is_plain)
-        : size_((size + alignment - 1) / alignment * alignment), is_plain_(is_plain) {}
+    ValueType(std::size_t size, bool is_trivial)
+        : size_((size + alignment - 1) / alignment * alignment), is_trivial_(is_trivial) {}
     ValueType(const ValueType&) = delete;
     ValueType& operator=(const ValueType&) = delete;
     virtual ~ValueType() = default;
 
     [[nodiscard]] std::size_t size() const { return size_; }
     /// Whether the type is trivially copyable, so that it needs no constructor or destructor calls.
-    [[nodiscard]] bool is_plain() const { return is_plain_; }
+    [[nodiscard]] bool is_trivial() const { return is_trivial_; }
 
     virtual void create(void* at) const = 0;
     virtual void destroy(void* value) const = 0;
@@ -38,7 +38,7 @@ class ValueType {
 
  private:
     std::size_t size_;
-    bool is_plain_;
+    bool is_trivial_;
 };
 
 /// Implements `ValueType` for the C++ type T, which is a protocol's disk, memory or message type.
@@ -81,19 +81,19 @@ const ValueType& value_type() {
 }
 
 /// Describes how one node's state is laid out in storage. The storage holds the node's disk and
-/// memory, and two more copies of the disk. The "stable" copy is what would survive a crash. The
+/// memory, and two more copies of the disk. The "durable" copy is what would survive a crash. The
 /// "published" copy is the disk as it was when the node last sent messages.
 class NodeType final : public ValueType {
  public:
     /// The disk is at offset 0, and the memory at offset `memory_at`.
     NodeType(const ValueType& disk, const ValueType& memory, std::size_t memory_at)
         : ValueType(memory_at + memory.size() + 2 * disk.size(),
-                    disk.is_plain() && memory.is_plain()),
+                    disk.is_trivial() && memory.is_trivial()),
           disk_(&disk),
           memory_(&memory),
           memory_at_(memory_at),
           published_at_(memory_at_ + memory_->size()),
-          stable_at_(published_at_ + disk_->size()) {}
+          durable_at_(published_at_ + disk_->size()) {}
 
     // --- access to the parts of a node's storage (disk and memory form its `State`) ---
     [[nodiscard]] std::size_t memory_at() const { return memory_at_; }
@@ -103,11 +103,11 @@ class NodeType final : public ValueType {
     /// state.
     EL_HOT void* published(void* node) const { return at(node, published_at_); }
     /// The disk state that would survive a crash.
-    EL_HOT void* stable(void* node) const { return at(node, stable_at_); }
+    EL_HOT void* durable(void* node) const { return at(node, durable_at_); }
     [[nodiscard]] const void* disk(const void* node) const { return node; }
     [[nodiscard]] const void* memory(const void* node) const { return at(node, memory_at_); }
     [[nodiscard]] const void* published(const void* node) const { return at(node, published_at_); }
-    [[nodiscard]] const void* stable(const void* node) const { return at(node, stable_at_); }
+    [[nodiscard]] const void* durable(const void* node) const { return at(node, durable_at_); }
 
     void create(void* node) const override {
         for_each([&](const ValueType& type, std::size_t part) { type.create(at(node, part)); });
@@ -133,7 +133,7 @@ class NodeType final : public ValueType {
     [[nodiscard]] Value to_value(const void* node) const override {
         return Value::Dict{{"disk", disk_->to_value(disk(node))},
                            {"memory", memory_->to_value(memory(node))},
-                           {"durable", disk_->to_value(stable(node))}};
+                           {"durable", disk_->to_value(durable(node))}};
     }
 
  private:
@@ -146,14 +146,14 @@ class NodeType final : public ValueType {
         visit(*disk_, 0);
         visit(*memory_, memory_at_);
         visit(*disk_, published_at_);
-        visit(*disk_, stable_at_);
+        visit(*disk_, durable_at_);
     }
 
     const ValueType* disk_;
     const ValueType* memory_;
     std::size_t memory_at_;
     std::size_t published_at_;
-    std::size_t stable_at_;
+    std::size_t durable_at_;
 };
 
 }  // namespace electionlab

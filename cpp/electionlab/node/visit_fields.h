@@ -21,21 +21,21 @@ namespace electionlab {
 /// Calls visit(instant) for each `Instant` in a value, in field order.
 template <class T, class Visit>
 void for_each_instant(T& value, Visit&& visit) {
-    using Plain = std::remove_const_t<T>;
-    if constexpr (std::same_as<Plain, Instant>) {
+    using Type = std::remove_const_t<T>;
+    if constexpr (std::same_as<Type, Instant>) {
         visit(value);
-    } else if constexpr (HasFields<Plain>) {
-        Plain::for_each_field(
+    } else if constexpr (HasFields<Type>) {
+        Type::for_each_field(
             value, [&](std::string_view, auto& field) { for_each_instant(field, visit); });
-    } else if constexpr (detail::is_optional<Plain>) {
+    } else if constexpr (detail::is_optional<Type>) {
         if (value) {
             for_each_instant(*value, visit);
         }
-    } else if constexpr (detail::is_list<Plain>) {
+    } else if constexpr (detail::is_list<Type>) {
         for (auto& item : value) {
             for_each_instant(item, visit);
         }
-    } else if constexpr (requires { std::variant_size<Plain>::value; }) {
+    } else if constexpr (requires { std::variant_size<Type>::value; }) {
         std::visit([&](auto& inner) { for_each_instant(inner, visit); }, value);
     }
 }
@@ -52,29 +52,29 @@ concept HasEpochFields = requires(std::string_view name) {
 /// Calls `visit(epoch)` for each epoch in `value`. `P::is_epoch` decides which fields are epochs.
 template <class P, class T, class Visit>
 void for_each_epoch(T& value, Visit&& visit) {
-    using Plain = std::remove_const_t<T>;
-    if constexpr (HasFields<Plain>) {
-        Plain::for_each_field(value, [&](std::string_view name, auto& field) {
+    using Type = std::remove_const_t<T>;
+    if constexpr (HasFields<Type>) {
+        Type::for_each_field(value, [&](std::string_view name, auto& field) {
             if constexpr (std::same_as<std::remove_cvref_t<decltype(field)>, Epoch>) {
-                if (P::is_epoch(Plain::type_name, name)) {
+                if (P::is_epoch(Type::type_name, name)) {
                     visit(field);
                 }
             } else {
                 for_each_epoch<P>(field, visit);
             }
         });
-    } else if constexpr (detail::is_optional<Plain>) {
+    } else if constexpr (detail::is_optional<Type>) {
         if (value) {
             for_each_epoch<P>(*value, visit);
         }
     } else if constexpr (!std::is_const_v<T> && requires { value.last_index(); }) {
         // The value is a replicated log, whose entries can be changed only through `rewrite`.
         value.rewrite([&](auto& entry) { for_each_epoch<P>(entry, visit); });
-    } else if constexpr (detail::is_list<Plain>) {
+    } else if constexpr (detail::is_list<Type>) {
         for (auto& item : value) {
             for_each_epoch<P>(item, visit);
         }
-    } else if constexpr (requires { std::variant_size<Plain>::value; }) {
+    } else if constexpr (requires { std::variant_size<Type>::value; }) {
         std::visit([&](auto& inner) { for_each_epoch<P>(inner, visit); }, value);
     }
 }

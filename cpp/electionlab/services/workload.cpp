@@ -43,7 +43,7 @@ class CombinedType : public ValueType {
 
     CombinedType(const ValueType& election, bool own_first)
         : ValueType(own_size + election.size(),
-                    election.is_plain() && std::is_trivially_copyable_v<Own>),
+                    election.is_trivial() && std::is_trivially_copyable_v<Own>),
           election_(&election),
           election_at_(own_first ? own_size : 0),
           own_at_(own_first ? 0 : election.size()) {}

@@ -52,8 +52,8 @@ class Calendar {
         }
     }
 
-    EL_COLD bool remove(std::uint32_t slot) {
-        const bool found = near_.remove(slot) || remove_later(slot);
+    EL_COLD bool remove(EventId event) {
+        const bool found = near_.remove(event) || remove_later(event);
         if (near_.empty()) {
             advance_day();
         }
@@ -68,15 +68,15 @@ class Calendar {
             }
         }
         for_each_marked([&](std::size_t day) {
-            for (std::uint32_t slot = heads_[day]; slot != none; slot = links_[slot].next) {
-                visit(links_[slot].key);
+            for (EventId event = heads_[day]; event != no_event; event = links_[event].next) {
+                visit(links_[event].key);
             }
         });
     }
 
     void clear() {
         for_each_marked([&](std::size_t day) {
-            heads_[day] = none;
+            heads_[day] = no_event;
             mark(static_cast<std::int64_t>(day), false);
         });
         near_.clear();
@@ -87,12 +87,11 @@ class Calendar {
     }
 
  private:
-    static constexpr std::uint32_t none = ~std::uint32_t{0};
     static constexpr std::size_t min_days = 256;
 
     struct Link {
         QueueKey key;
-        std::uint32_t next = none;
+        EventId next = no_event;
     };
 
     [[nodiscard]] std::int64_t days() const { return static_cast<std::int64_t>(heads_.size()); }
@@ -115,13 +114,13 @@ class Calendar {
         }
     }
     EL_HOT void put(std::int64_t day, QueueKey key) {
-        const std::uint32_t slot = key.slot();
-        if (slot >= links_.size()) {
-            grow_links(slot);
+        const EventId event = key.event();
+        if (event >= links_.size()) {
+            grow_links(event);
         }
-        std::uint32_t& first = heads_[bucket_of(day)];
-        links_[slot] = {key, first};
-        first = slot;
+        EventId& first = heads_[bucket_of(day)];
+        links_[event] = {key, first};
+        first = event;
         mark(day, true);
         ++in_ring_;
     }
@@ -146,34 +145,34 @@ class Calendar {
             far_.pop();
             place(key);
         }
-        std::uint32_t& first = heads_[bucket_of(today_)];
-        for (std::uint32_t slot = first; slot != none; slot = links_[slot].next) {
-            near_.push(links_[slot].key);
+        EventId& first = heads_[bucket_of(today_)];
+        for (EventId event = first; event != no_event; event = links_[event].next) {
+            near_.push(links_[event].key);
             --in_ring_;
         }
-        first = none;
+        first = no_event;
         mark(today_, false);
         ++days_advanced_;
         max_size_ = std::max(max_size_, size());
     }
 
-    bool remove_later(std::uint32_t slot) {
-        if (slot < links_.size()) {
-            const std::int64_t day = links_[slot].key.at >> day_bits_;
-            for (std::uint32_t* at = &heads_[bucket_of(day)]; *at != none; at = &links_[*at].next) {
-                if (*at == slot) {
-                    *at = links_[slot].next;
-                    mark(day, heads_[bucket_of(day)] != none);
+    bool remove_later(EventId event) {
+        if (event < links_.size()) {
+            const std::int64_t day = links_[event].key.at >> day_bits_;
+            for (EventId* at = &heads_[bucket_of(day)]; *at != no_event; at = &links_[*at].next) {
+                if (*at == event) {
+                    *at = links_[event].next;
+                    mark(day, heads_[bucket_of(day)] != no_event);
                     --in_ring_;
                     return true;
                 }
             }
         }
-        return far_.remove(slot);
+        return far_.remove(event);
     }
 
-    EL_COLD void grow_links(std::uint32_t slot) {
-        links_.resize(std::max<std::size_t>(std::bit_ceil(std::size_t{slot} + 1), 128));
+    EL_COLD void grow_links(EventId event) {
+        links_.resize(std::max<std::size_t>(std::bit_ceil(std::size_t{event} + 1), 128));
     }
 
     // Updates the bitmap of non-empty buckets ("days"), which lets `next_day` skip 64 empty buckets
@@ -246,7 +245,7 @@ class Calendar {
 
     void rebuild(int day_bits, std::size_t capacity, const std::vector<QueueKey>& keys) {
         const std::int64_t first = near_.top().at;
-        heads_.assign(std::bit_ceil(std::max(4 * capacity, min_days)), none);
+        heads_.assign(std::bit_ceil(std::max(4 * capacity, min_days)), no_event);
         marks_.assign(heads_.size() / 64, 0);
         near_.clear();
         far_.clear();
@@ -268,10 +267,10 @@ class Calendar {
     // The keys of the current bucket. The earliest key of the whole queue is always among them.
     KeyHeap near_;
     // Each bucket is a linked list of keys. This array stores the elements of all those lists,
-    // indexed by `QueueKey::slot()`.
+    // indexed by `QueueKey::event()`.
     std::vector<Link> links_;
     // The head of each bucket's linked list, as an index into `links_`.
-    std::vector<std::uint32_t> heads_;
+    std::vector<EventId> heads_;
     std::vector<std::uint64_t> marks_;  // one bit per bucket, set if the bucket has keys
     // The overflow heap, which holds the keys that are later than the last bucket of the ring.
     KeyHeap far_;

@@ -59,10 +59,10 @@ class SortedKeys {
         *at = key;
     }
     void pop() { ++begin_; }
-    /// Removes the key of the event that is stored at index `slot`. Returns whether the key was
+    /// Removes the key of `event`. Returns whether the key was
     /// found.
-    EL_COLD bool remove(std::uint32_t slot) {
-        const auto is_it = [&](const QueueKey& key) { return key.slot() == slot; };
+    EL_COLD bool remove(EventId event) {
+        const auto is_it = [&](const QueueKey& key) { return key.event() == event; };
         QueueKey* const end = std::exchange(end_, std::remove_if(begin_, end_, is_it));
         return end_ != end;
     }
@@ -132,10 +132,10 @@ class EventQueue {
     }
     EL_HOT void pop() { sorted_.empty() ? calendar_->pop() : sorted_.pop(); }
 
-    /// Removes the key of the event that is stored at index `slot`. This takes linear time, so it
+    /// Removes the key of `event`. This takes linear time, so it
     /// is used only for actions such as dropping a message.
-    EL_COLD bool remove(std::uint32_t slot) {
-        return calendar_ ? calendar_->remove(slot) : sorted_.remove(slot);
+    EL_COLD bool remove(EventId event) {
+        return calendar_ ? calendar_->remove(event) : sorted_.remove(event);
     }
 
  private:

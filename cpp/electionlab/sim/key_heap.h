@@ -13,23 +13,27 @@
 
 namespace electionlab {
 
+/// Identifies a pending event by its index in the `EventPool`. Later events reuse the id.
+using EventId = std::uint32_t;
+inline constexpr EventId no_event = ~EventId{0};
+
 /// A key of the event queue. It holds the event's time, a sequence number that breaks ties, and the
-/// index (`slot`) at which the event itself is stored.
+/// event's id.
 struct QueueKey {
-    static constexpr int slot_bits = 24;
+    static constexpr int event_bits = 24;
 
     std::int64_t at = 0;
-    std::uint64_t order_and_slot = 0;
+    std::uint64_t order_and_event = 0;
 
-    static constexpr QueueKey make(Instant at, std::uint64_t order, std::uint32_t slot) {
-        return {at.ns, order << slot_bits | slot};
+    static constexpr QueueKey make(Instant at, std::uint64_t order, EventId event) {
+        return {at.ns, order << event_bits | event};
     }
-    [[nodiscard]] std::uint64_t order() const { return order_and_slot >> slot_bits; }
-    [[nodiscard]] std::uint32_t slot() const {
-        return static_cast<std::uint32_t>(order_and_slot & ((1U << slot_bits) - 1));
+    [[nodiscard]] std::uint64_t order() const { return order_and_event >> event_bits; }
+    [[nodiscard]] EventId event() const {
+        return static_cast<std::uint32_t>(order_and_event & ((1U << event_bits) - 1));
     }
     [[nodiscard]] EL_HOT bool before(const QueueKey& other) const {
-        return at < other.at || (at == other.at && order_and_slot < other.order_and_slot);
+        return at < other.at || (at == other.at && order_and_event < other.order_and_event);
     }
 };
 
@@ -57,11 +61,11 @@ class KeyHeap {
         }
     }
 
-    /// Removes the key of the event that is stored at index `slot`, in linear time. Returns whether
+    /// Removes the key of `event`, in linear time. Returns whether
     /// the key was found.
-    EL_COLD bool remove(std::uint32_t slot) {
+    EL_COLD bool remove(EventId event) {
         for (std::size_t i = 0; i < size_; ++i) {
-            if (heap_[i].slot() == slot) {
+            if (heap_[i].event() == event) {
                 const QueueKey last = heap_[--size_];
                 if (i < size_) {
                     if (i > 0 && last.before(heap_[(i - 1) / 4])) {

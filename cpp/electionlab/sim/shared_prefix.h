@@ -38,9 +38,9 @@ class SharedPrefix {
         TimerSpec spec;
     };
     struct RandomMessage {
-        std::uint32_t place;
+        EventId event;
         std::uint64_t order;
-        std::uint64_t draw;
+        std::uint64_t sent_before;  ///< how many messages its sender had sent before it
     };
     /// A copy of the simulation, taken after all events of one instant have run. `timers` and
     /// `messages` list the pending events that need a new random time in each trial.

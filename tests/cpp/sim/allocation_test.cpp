@@ -95,7 +95,7 @@ TEST_CASE("allocation: queueing events at a slow, writing or paused node allocat
     const Instant later = end + seconds(1);
     s->run(later, INT64_MAX, StopWhen::never, {});
     CHECK(s.faults().held_by_pause > 100);
-    // The slots of the queued events are reused after the resume.
+    // The pool entries of the queued events are reused after the resume.
     s.resume(1);
     s->run(later + seconds(1), INT64_MAX, StopWhen::never, {});
     CHECK(allocations_of([&] { s->run(later + seconds(3), INT64_MAX, StopWhen::never, {}); }) == 0);

@@ -1,5 +1,7 @@
 // Tests durable writes. A node persists before it sends, and a crash during the write loses both
 // the write and the messages.
+#include "electionlab/sim/disks.h"
+
 #include "catch_shim.h"
 #include "story.h"
 
@@ -147,6 +149,25 @@ TEST_CASE("disk: no vote is counted twice however often voters crash while they 
         REQUIRE(s.faults().writes_lost > 0);
         REQUIRE(s.violations() == 0);
     }
+}
+
+TEST_CASE("disk: a finished write looks the same before and after it is applied", "[sim][disk]") {
+    const ValueType& number = value_type<std::int64_t>();
+    const NodeType type(number, number, number.size());
+    Box state(type);
+    auto& current = *static_cast<std::int64_t*>(type.disk(state.get()));
+    Disks disks(type, number);
+    // Write the values 1 to 3, which finish at 10, 20 and 30 ns. The second is only published.
+    for (current = 1; current <= 3; ++current) {
+        disks.start_write({Instant{10 * current}, 1, current != 2}, state.get());
+    }
+    const Instant now{20};
+    if (GENERATE(0, 1) == 1) {
+        disks.finish_writes(now, [&](NodeId) { return state.get(); });
+        CHECK(disks.discard_writes(1) == 1);
+    }
+    CHECK(*static_cast<const std::int64_t*>(disks.durable(1, state.get(), now)) == 1);
+    CHECK(*static_cast<const std::int64_t*>(disks.published(1, state.get(), now)) == 2);
 }
 
 }  // namespace disk_test

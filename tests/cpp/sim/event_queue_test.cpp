@@ -33,11 +33,11 @@ TEST_CASE("event queue: keys come out by time, and then by sequence number", "[s
         return queue.empty() == reference.empty() &&
                (reference.empty() ||
                 (queue.top().at == reference.begin()->at &&
-                 queue.top().order_and_slot == reference.begin()->order_and_slot));
+                 queue.top().order_and_event == reference.begin()->order_and_event));
     };
     std::int64_t now = 0, longest = 0;  // `longest` is the largest delay in this phase
     int pushes = 0;
-    std::vector<std::uint32_t> slots;
+    std::vector<std::uint32_t> events;
     for (int i = 0; i < 20'000; ++i) {
         // Start a new phase, with delays from 0 to days, in which the queue grows or shrinks.
         if (i % 2500 == 0) {
@@ -48,24 +48,24 @@ TEST_CASE("event queue: keys come out by time, and then by sequence number", "[s
         }
         const auto what = next(0, 9);
         if (what < pushes) {
-            const auto slot = static_cast<std::uint32_t>(i);
+            const auto event = static_cast<std::uint32_t>(i);
             const bool is_far = next(0, 999) == 0;
             const Instant at = is_far ? Instant::never() : Instant{now + next(0, longest)};
-            const QueueKey key = QueueKey::make(at, order++, slot);
+            const QueueKey key = QueueKey::make(at, order++, event);
             queue.push(key);
             reference.insert(key);
-            slots.push_back(slot);
+            events.push_back(event);
         } else if (what < 9 && !reference.empty()) {
             now = std::min(queue.top().at, std::int64_t{1} << 60);
             queue.pop();
             reference.erase(reference.begin());
-        } else if (!slots.empty()) {  // remove a random key, which may already be gone
+        } else if (!events.empty()) {  // remove a random key, which may already be gone
             const auto pick =
-                static_cast<std::size_t>(next(0, static_cast<std::int64_t>(slots.size()) - 1));
-            const auto slot = slots[pick];
+                static_cast<std::size_t>(next(0, static_cast<std::int64_t>(events.size()) - 1));
+            const auto event = events[pick];
             const auto found = std::find_if(reference.begin(), reference.end(),
-                                            [&](const QueueKey& k) { return k.slot() == slot; });
-            REQUIRE(queue.remove(slot) == (found != reference.end()));
+                                            [&](const QueueKey& k) { return k.event() == event; });
+            REQUIRE(queue.remove(event) == (found != reference.end()));
             if (found != reference.end()) {
                 reference.erase(found);
             }
@@ -76,13 +76,13 @@ TEST_CASE("event queue: keys come out by time, and then by sequence number", "[s
             const auto keys = queue.keys();
             REQUIRE(std::equal(keys.begin(), keys.end(), reference.begin(), reference.end(),
                                [](const QueueKey& a, const QueueKey& b) {
-                                   return a.at == b.at && a.order_and_slot == b.order_and_slot;
+                                   return a.at == b.at && a.order_and_event == b.order_and_event;
                                }));
         }
         if (i % 7000 == 6999 && seed % 2 == 0) {  // as between two trials
             queue.clear();
             reference.clear();
-            slots.clear();
+            events.clear();
             now = 0;
         }
         REQUIRE(queue.size() == reference.size());
@@ -96,12 +96,12 @@ TEST_CASE("event queue: keys come out by time, and then by sequence number", "[s
     CHECK(queue.empty());
 }
 
-TEST_CASE("event queue: a key stores its time, sequence number and slot without overlap",
+TEST_CASE("event queue: a key stores its time, sequence number and event without overlap",
           "[sim][queue]") {
     const auto key = QueueKey::make(Instant{-5}, (std::uint64_t{1} << 40) - 1, (1U << 24) - 1);
     CHECK(key.at == -5);
     CHECK(key.order() == (std::uint64_t{1} << 40) - 1);
-    CHECK(key.slot() == (1U << 24) - 1);
+    CHECK(key.event() == (1U << 24) - 1);
 }
 
 }  // namespace event_queue_test

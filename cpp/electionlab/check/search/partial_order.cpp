@@ -84,7 +84,7 @@ void PartialOrderReduction::try_step(const Step& step, Input input) {
     }
     const auto entry = space_.reactions_.find(state_[step.node - 1], input, worker_.memo);
     const Reaction& reaction = entry.known->reaction;
-    if (!entry.plain || !settings_.is_invisible(space_.rules(), reaction)) {
+    if (!entry.fast_path || !settings_.is_invisible(space_.rules(), reaction)) {
         return;
     }
     chain_.push_back({step, entry.number});

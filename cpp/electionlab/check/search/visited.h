@@ -37,25 +37,25 @@ class VisitedShard {
         return fingerprints_[i] != 0 ? id_at(i) : no_state;
     }
     EL_HOT void prefetch(std::uint64_t fingerprint) const {
-        const std::size_t first = slot(fingerprint);
+        const std::size_t first = bucket(fingerprint);
         fetch(&fingerprints_[first]);
         // Also prefetch the next cache line, in case the first one is full.
-        fetch(&fingerprints_[std::min(first + slots_per_line, size_ - 1)]);
+        fetch(&fingerprints_[std::min(first + buckets_per_line, size_ - 1)]);
     }
     /// Adds a state. Returns false if it was already in the set.
     bool add(std::uint64_t fingerprint, StateId id, StateId parent) {
-        std::size_t slot = probe(fingerprint);
-        if (fingerprints_[slot] != 0) {
+        std::size_t bucket = probe(fingerprint);
+        if (fingerprints_[bucket] != 0) {
             return false;
         }
-        ids_[newest_slot_] = newest_id_;
+        ids_[newest_bucket_] = newest_id_;
         if ((count_ + 1) * 5 > size_ * 4) {
-            resize((size_ + size_ / 2) / slots_per_line * slots_per_line);
-            slot = probe(fingerprint);
+            resize((size_ + size_ / 2) / buckets_per_line * buckets_per_line);
+            bucket = probe(fingerprint);
         }
-        fingerprints_[slot] = fingerprint;
-        fetch(&ids_[slot]);
-        newest_slot_ = slot;
+        fingerprints_[bucket] = fingerprint;
+        fetch(&ids_[bucket]);
+        newest_bucket_ = bucket;
         newest_id_ = id;
         if (count_ % block == 0) {
             parents_.push_back(std::make_unique_for_overwrite<StateId[]>(block));
@@ -83,37 +83,37 @@ class VisitedShard {
 
  private:
     static constexpr std::size_t block = 4096;
-    static constexpr std::size_t slots_per_line = 8;  // fingerprints per cache line
+    static constexpr std::size_t buckets_per_line = 8;  // fingerprints per cache line
 
     EL_HOT static void fetch([[maybe_unused]] const void* address) {
 #if defined(__GNUC__)
         __builtin_prefetch(address);
 #endif
     }
-    [[nodiscard]] StateId id_at(std::size_t slot) const {
-        return slot == newest_slot_ ? newest_id_ : ids_[slot];
+    [[nodiscard]] StateId id_at(std::size_t bucket) const {
+        return bucket == newest_bucket_ ? newest_id_ : ids_[bucket];
     }
-    [[nodiscard]] std::size_t slot(std::uint64_t fingerprint) const {
-        // Map the fingerprint to a slot by scaling it to the table size, so the size need not be a
-        // power of two. Scaling uses the fingerprint's high bits. The low bits are unsuitable,
+    [[nodiscard]] std::size_t bucket(std::uint64_t fingerprint) const {
+        // Map the fingerprint to a bucket by scaling it to the table size, so the size need not be
+        // a power of two. Scaling uses the fingerprint's high bits. The low bits are unsuitable,
         // because they select the shard and are therefore the same for all fingerprints in this
         // table.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
-    // Returns the slot that holds the fingerprint, or the empty slot where it would be inserted. It
-    // probes all slots of one cache line before it moves to the next line.
+    // Returns the bucket that holds the fingerprint, or the empty bucket where it would be
+    // inserted. It probes all buckets of one cache line before it moves to the next line.
     EL_HOT std::size_t probe(std::uint64_t fingerprint) const {
-        std::size_t first = slot(fingerprint);
+        std::size_t first = bucket(fingerprint);
         for (;;) {
-            const std::size_t line = first & ~(slots_per_line - 1);
-            for (std::size_t i = first; i != first + slots_per_line; ++i) {
-                const std::size_t at = line | (i & (slots_per_line - 1));
+            const std::size_t line = first & ~(buckets_per_line - 1);
+            for (std::size_t i = first; i != first + buckets_per_line; ++i) {
+                const std::size_t at = line | (i & (buckets_per_line - 1));
                 if (fingerprints_[at] == fingerprint || fingerprints_[at] == 0) {
                     return at;
                 }
             }
             // This cache line is full, so continue at the same offset in the next line.
-            first += slots_per_line;
+            first += buckets_per_line;
             first -= first >= size_ ? size_ : 0;
         }
     }
@@ -127,20 +127,20 @@ class VisitedShard {
         ids_ = make_huge_page_array<StateId>(size);
         for (std::size_t i = 0; i < old_size; ++i) {
             if (old[i] != 0) {
-                const std::size_t slot = probe(old[i]);
-                fingerprints_[slot] = old[i];
-                ids_[slot] = old_ids[i];
+                const std::size_t bucket = probe(old[i]);
+                fingerprints_[bucket] = old[i];
+                ids_[bucket] = old_ids[i];
             }
         }
     }
 
     std::size_t size_ = 0;
     std::size_t count_ = 0;
-    HugePageArray<std::uint64_t> fingerprints_;  // 0 marks an empty slot
+    HugePageArray<std::uint64_t> fingerprints_;  // 0 marks an empty bucket
     HugePageArray<StateId> ids_;
-    // The slot and the id of the state that was added last. Writing this id to `ids_` is postponed
-    // until the next `add`, so that the memory can be prefetched in the meantime.
-    std::size_t newest_slot_ = 0;
+    // The bucket and the id of the state that was added last. Writing this id to `ids_` is
+    // postponed until the next `add`, so that the memory can be prefetched in the meantime.
+    std::size_t newest_bucket_ = 0;
     StateId newest_id_ = no_state;
     std::vector<std::unique_ptr<StateId[]>> parents_;
 };

@@ -233,7 +233,7 @@ void Expansion::check_step_predicates(std::size_t first) {
 void Expansion::handle(const Step& step, Input input) {
     const Reactions::Entry& entry =
         space_.reactions_.find(state_[step.node - 1], input, worker_.memo);
-    if (has_fast_path_ && entry.plain &&
+    if (has_fast_path_ && entry.fast_path &&
         (!space_.settings_.bounds.copies || are_new(entry.known->reaction.sends))) {
         // Construct the transition directly in the output vector. Filling a temporary and copying
         // it is slower, because the CPU stalls when it reads the fields that it has just written.

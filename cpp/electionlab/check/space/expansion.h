@@ -34,8 +34,8 @@ class Expansion {
     void check_step_predicates(std::size_t first);
 
     // These functions add a step in which a node handles an input. `handle` is the fast path for
-    // the common case (see `Reactions::Entry::plain`). `handle_fully` covers all other cases, and
-    // adds one transition for each value of a random draw.
+    // the common case (see `Reactions::Entry::fast_path`). `handle_fully` covers all other cases,
+    // and adds one transition for each value of a random draw.
     EL_HOT void handle(const Step& step, Input input);
     EL_COLD void handle_fully(const Step& step, Input input, const Reactions::Entry& entry);
     void handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry);

@@ -9,14 +9,15 @@ const Reactions::Entry& Reactions::find_slow_path(LocalId local, Input input, Me
     const std::uint32_t number = compute(local, input);
     const Known& known = all_[number];
     const bool arrives = input.kind == InputKind::deliver;
-    const bool plain = (arrives || input.kind == InputKind::fire) && known.reaction.choices == 1 &&
-                       !known.exceeds_epoch_bound && !known.is_election && known.broken == 0 &&
-                       !(checks_.per_epoch && known.reaction.claims);
+    const bool fast_path = (arrives || input.kind == InputKind::fire) &&
+                           known.reaction.choices == 1 && !known.exceeds_epoch_bound &&
+                           !known.is_election && known.broken == 0 &&
+                           !(checks_.per_epoch && known.reaction.claims);
     const std::uint64_t given = arrives ? rules_.message(input.what).hash : 0;
     if (++memo.count_ * 2 > memo.entries_.size()) {
         memo.grow();
     }
-    return memo.add({key_of(local, input), &known, known.delta[0] - given, number, plain});
+    return memo.add({key_of(local, input), &known, known.delta[0] - given, number, fast_path});
 }
 
 void Reactions::Memo::grow() {

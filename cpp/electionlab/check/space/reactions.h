@@ -52,7 +52,7 @@ class Reactions {
     /// into half a cache line.
     struct alignas(32) Entry {
         std::uint64_t key = 0;
-        const Known* known = nullptr;  ///< null if this slot of the table is empty
+        const Known* known = nullptr;  ///< null if this bucket of the table is empty
         /// A state's fingerprint is derived from a sum of hashes, and `delta` is the amount that
         /// the step adds to this sum. Unlike `Known::delta`, it accounts for the removal of the
         /// delivered message. It applies only to the original node ids, not to the permutations
@@ -62,25 +62,25 @@ class Reactions {
         /// Whether the search can use its fast path for this handler call. The input must be a
         /// message or a timer. The call must not draw a random number, exceed a bound, elect a
         /// leader or violate an invariant.
-        bool plain = false;
+        bool fast_path = false;
     };
     /// A per-thread hash table that caches the results of handler calls. Each thread has its own
     /// table, so no lock is needed.
     class Memo {
         friend class Reactions;
-        /// Returns the slot that holds `key`, or the empty slot where it would be inserted.
-        EL_HOT std::size_t slot_of(std::uint64_t key) const {
+        /// Returns the bucket that holds `key`, or the empty bucket where it would be inserted.
+        EL_HOT std::size_t bucket_of(std::uint64_t key) const {
             auto i = static_cast<std::size_t>(key * golden_gamma >> shift_);
             while (entries_[i].key != key && entries_[i].known != nullptr) {
                 i = (i + 1) & (entries_.size() - 1);
             }
             return i;
         }
-        const Entry& add(const Entry& entry) { return entries_[slot_of(entry.key)] = entry; }
+        const Entry& add(const Entry& entry) { return entries_[bucket_of(entry.key)] = entry; }
         void grow();
 
         // The table uses Fibonacci hashing. A key is multiplied by a constant and shifted right by
-        // this many bits to get its slot.
+        // this many bits to get its bucket.
         int shift_ = 64 - 10;
         std::vector<Entry> entries_ = std::vector<Entry>(1024);
         std::size_t count_ = 0;
@@ -90,7 +90,7 @@ class Reactions {
         : rules_(rules), hashes_(hashes), checks_(std::move(checks)) {}
 
     EL_HOT const Entry& find(LocalId local, Input input, Memo& memo) {
-        const Entry& entry = memo.entries_[memo.slot_of(key_of(local, input))];
+        const Entry& entry = memo.entries_[memo.bucket_of(key_of(local, input))];
         return entry.known != nullptr ? entry : find_slow_path(local, input, memo);
     }
     [[nodiscard]] const Reaction& operator[](std::uint32_t number) const {

@@ -187,7 +187,7 @@ Outcome ClockModel::run_older(Invocation invocation, int way, std::int64_t oldes
     using Part = AnyProtocol::Part;
     const LocalState& node = invocation.node;
     Instants found;
-    for (void* disk : {instance_.stable(node), instance_.published(node), instance_.disk(node)}) {
+    for (void* disk : {instance_.durable(node), instance_.published(node), instance_.disk(node)}) {
         i = 0;  // reset the counter, so that all three copies of the disk get the same changes
         found.clear();
         instance_.protocol.find_instants(Part::disk, disk, found);

@@ -28,7 +28,7 @@ void Handlers::run(const Invocation& invocation, Outcome& outcome, Duration cloc
     const InputKind kind = invocation.input.kind;
     const View before = protocol_.has().invariants ? instance_.view(node) : View{};
     if (kind == InputKind::restart_empty) {
-        protocol_.empty_disk(instance_.stable(node), instance_.options_of(node.node), node.node);
+        protocol_.empty_disk(instance_.durable(node), instance_.options_of(node.node), node.node);
     }
     if (kind == InputKind::restart_empty || kind == InputKind::reboot || kind == InputKind::crash) {
         crash(node);
@@ -87,7 +87,7 @@ void Handlers::call(const Invocation& invocation, LocalState& node, const Contex
 }
 
 void Handlers::crash(LocalState& node) const {
-    protocol_.disk_type().assign(instance_.disk(node), instance_.stable(node));
+    protocol_.disk_type().assign(instance_.disk(node), instance_.durable(node));
     if (protocol_.has().log) {
         protocol_.forget(node.cell.get(), false);
     } else {
@@ -115,7 +115,7 @@ void Handlers::finish(const View& before, Outcome& outcome) {
         }
     }
     if (effects_->persists()) {
-        disks.assign(instance_.stable(node), instance_.disk(node));
+        disks.assign(instance_.durable(node), instance_.disk(node));
     }
     for (const auto& change : effects_->timers()) {
         EL_ASSERT(instance_.timers.has(node.node, change.timer, change.about));

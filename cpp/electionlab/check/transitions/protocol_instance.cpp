@@ -74,7 +74,7 @@ std::vector<Instant*> ProtocolInstance::instants(const LocalState& node) const {
     std::vector<Instant*> found;
     protocol.find_instants(Part::disk, disk(node), found);
     protocol.find_instants(Part::memory, memory(node), found);
-    protocol.find_instants(Part::disk, stable(node), found);
+    protocol.find_instants(Part::disk, durable(node), found);
     protocol.find_instants(Part::disk, published(node), found);
     return found;
 }
@@ -90,7 +90,7 @@ std::vector<Epoch> ProtocolInstance::epochs(const LocalState& node) const {
     if (protocol.has().epochs) {
         protocol.find_epochs(Part::disk, disk(node), found);
         protocol.find_epochs(Part::memory, memory(node), found);
-        protocol.find_epochs(Part::disk, stable(node), found);
+        protocol.find_epochs(Part::disk, durable(node), found);
         protocol.find_epochs(Part::disk, published(node), found);
     }
     return found;
@@ -107,7 +107,7 @@ std::vector<Epoch> ProtocolInstance::epochs(const InFlightMessage& message) cons
 void ProtocolInstance::raise_epochs(LocalState& node, Epoch by) const {
     protocol.raise_epochs(Part::disk, disk(node), by);
     protocol.raise_epochs(Part::memory, memory(node), by);
-    protocol.raise_epochs(Part::disk, stable(node), by);
+    protocol.raise_epochs(Part::disk, durable(node), by);
     protocol.raise_epochs(Part::disk, published(node), by);
 }
 
@@ -121,7 +121,7 @@ std::uint64_t ProtocolInstance::hash(const LocalState& node) const {
     hash_word(h, node.node);
     disks.hash(h, disk(node));
     protocol.memory_type().hash(h, memory(node));
-    for (const void* copy : {stable(node), published(node)}) {
+    for (const void* copy : {durable(node), published(node)}) {
         std::uint64_t of_copy = 0;
         if (!disks.equal(copy, disk(node))) {
             of_copy = golden_gamma;

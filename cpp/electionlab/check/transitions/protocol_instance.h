@@ -83,7 +83,7 @@ class ProtocolInstance {
     [[nodiscard]] void* disk(const LocalState& n) const { return type().disk(cell(n)); }
     [[nodiscard]] void* memory(const LocalState& n) const { return type().memory(cell(n)); }
     [[nodiscard]] void* published(const LocalState& n) const { return type().published(cell(n)); }
-    [[nodiscard]] void* stable(const LocalState& n) const { return type().stable(cell(n)); }
+    [[nodiscard]] void* durable(const LocalState& n) const { return type().durable(cell(n)); }
     /// These functions return pointers to all timestamps in a node state or message. The order of
     /// the timestamps is always the same.
     [[nodiscard]] std::vector<Instant*> instants(const LocalState& node) const;

@@ -45,7 +45,7 @@ class ProtocolRules final : public Rules {
         LocalState local{node, Box(protocol.node_type())};
         protocol.initial_disk(instance_.disk(local), instance_.options_of(node), node,
                               instance_.initial_leader);
-        protocol.disk_type().assign(instance_.stable(local), instance_.disk(local));
+        protocol.disk_type().assign(instance_.durable(local), instance_.disk(local));
         if (protocol.has().invariants) {
             protocol.disk_type().assign(instance_.published(local), instance_.disk(local));
         }
@@ -176,7 +176,7 @@ class ProtocolRules final : public Rules {
                            {"leader", view.leader},
                            {"epoch", view.epoch},
                            {"disk", protocol.disk_type().to_value(instance_.disk(node))},
-                           {"durable", protocol.disk_type().to_value(instance_.stable(node))},
+                           {"durable", protocol.disk_type().to_value(instance_.durable(node))},
                            {"memory", protocol.memory_type().to_value(instance_.memory(node))},
                            {"log", protocol.log(node.cell.get(), labels())},
                            {"timers", std::move(timers)}};

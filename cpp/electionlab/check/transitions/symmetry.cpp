@@ -20,7 +20,7 @@ void rename(std::vector<NodeId>& owners, std::span<const NodeId> names) {
 LocalState permuted(const ProtocolInstance& instance, LocalState node,
                     std::span<const NodeId> names) {
     node.node = names[node.node - 1];
-    for (void* disk : {instance.disk(node), instance.stable(node), instance.published(node)}) {
+    for (void* disk : {instance.disk(node), instance.durable(node), instance.published(node)}) {
         instance.protocol.rename(Part::disk, disk, names);
     }
     instance.protocol.rename(Part::memory, instance.memory(node), names);

@@ -31,15 +31,15 @@ EL_SMALL Value RandomTimeout::to_value() const {
 
 EL_SMALL TimeoutsByAttempt TimeoutsByAttempt::from_value(const Value& value,
                                                          std::string_view name) {
-    const auto is_plain = [](const Value& item) {
+    const auto is_scalar = [](const Value& item) {
         return item.get_if<Value::List>() == nullptr && item.get_if<Value::Dict>() == nullptr;
     };
     const auto* list = value.get_if<Value::List>();
-    if (list == nullptr || (list->size() == 2 && std::ranges::all_of(*list, is_plain))) {
+    if (list == nullptr || (list->size() == 2 && std::ranges::all_of(*list, is_scalar))) {
         return {{RandomTimeout::from_value(value, name)}};
     }
     // A node counts its attempts in one byte.
-    if (list->size() > 255 || std::ranges::any_of(*list, is_plain)) {
+    if (list->size() > 255 || std::ranges::any_of(*list, is_scalar)) {
         invalid(std::string(name), show(value),
                 "must be one timeout, or a list of up to 255 ranges or distributions, one per "
                 "attempt; write (50, 50) for an attempt of exactly 50 ms");

@@ -5,7 +5,8 @@
 namespace electionlab {
 
 MemoryWithPolicy::MemoryWithPolicy(const ValueType& raft, const ValueType& policy)
-    : ValueType(raft.size() + sizeof(Own) + policy.size(), raft.is_plain() && policy.is_plain()),
+    : ValueType(raft.size() + sizeof(Own) + policy.size(),
+                raft.is_trivial() && policy.is_trivial()),
       raft_(&raft),
       policy_(&policy) {}
 
