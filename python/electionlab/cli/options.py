@@ -16,13 +16,14 @@ import dataclasses
 import functools
 import inspect
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Annotated, Any, get_args
 
 import typer
 from typer.models import OptionInfo
 
+from electionlab._util.type_hints import accepted_types
 from electionlab.cli.arguments import (
     byte_count,
     count,
@@ -32,6 +33,7 @@ from electionlab.cli.arguments import (
     measurement,
 )
 from electionlab.cli.output import reports_errors
+from electionlab.delays import Delay
 from electionlab.protocols.catalog import PROTOCOLS
 
 # --- options that several commands share ----------------------------------------------------------
@@ -99,14 +101,12 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
 
     Returns None if typer's own conversion is enough.
     """
-    if "Delay" in str(annotation):
-        return (
-            _MEASUREMENT_PARSER
-            if "Mapping[typing.Any, float]" in str(annotation)
-            else _DELAY_PARSER
-        )
+    accepted = accepted_types(annotation)
+    if Delay in accepted:
+        # A measurement maps percentiles to numbers. A table of delays is a mapping of mappings.
+        return _MEASUREMENT_PARSER if Mapping[Any, float] in get_args(annotation) else _DELAY_PARSER
     if name.endswith("_ms"):
-        return _SPAN_PARSER if "tuple" in str(annotation) else _TIME_PARSER
+        return _SPAN_PARSER if tuple in accepted else _TIME_PARSER
     if name.endswith("_bytes"):
         return _BYTES_PARSER
     return _COUNT_PARSER if annotation == int | str else None

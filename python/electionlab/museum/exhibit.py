@@ -328,7 +328,7 @@ def _visible_state(state: CheckedState) -> Any:
 
 
 def _verdict(result: CheckResult | EventualResult) -> str:
-    return repr(result).split(" ", 1)[1].rstrip(">")
+    return f"{result.verdict}, {result.states} states"
 
 
 __all__: Sequence[str] = ["Beside", "Exhibit", "Shown", "exhibit"]

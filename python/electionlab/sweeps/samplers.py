@@ -9,17 +9,16 @@
 
 from __future__ import annotations
 
-import dataclasses
 import itertools
 import math
-import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, get_type_hints
 
 import numpy as np
 
 from electionlab import experiments
 from electionlab._util.call_errors import explained
+from electionlab._util.type_hints import accepted_types
 from electionlab._util.validation import is_real
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
@@ -93,8 +92,8 @@ def _may_be_range(name: str) -> bool:
         ranges = ("range_ms", "timeout_ms", "timeouts_ms")
         return any(o["name"] == field and o["type"] in ranges for o in options)
     kinds = {"network": (Network,), "machine": (Machine,), "experiment": EXPERIMENTS}
-    fields = (f for kind in kinds.get(holder, ()) for f in dataclasses.fields(kind))
-    return any(f.name == field and re.search("tuple|DelayLike", str(f.type)) for f in fields)
+    hints = (get_type_hints(kind).get(field) for kind in kinds.get(holder, ()))
+    return any(tuple in accepted_types(hint) for hint in hints)
 
 
 @explained

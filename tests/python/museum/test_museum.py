@@ -144,6 +144,12 @@ def test_an_exhibit_prints_its_title_flag_sources_and_story(name: str) -> None:
         assert part in text
 
 
+def test_an_exhibits_verdict_does_not_depend_on_a_repr(monkeypatch: pytest.MonkeyPatch) -> None:
+    found = shown("double-vote")
+    monkeypatch.setattr(type(found.repaired), "__repr__", object.__repr__)
+    assert f"Without it: {found.repaired.verdict}, {found.repaired.states} states\n" in str(found)
+
+
 def test_cluster_states_match_the_checkers_states() -> None:
     run = shown("double-vote").run
     for step, state in enumerate(run.states):

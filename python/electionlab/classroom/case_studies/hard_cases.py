@@ -698,7 +698,7 @@ def _voter_restart(lose_disk: bool, seed: int, *, record: bool = True) -> Cluste
 
 
 def _two_leaders_in_one_term(cluster: Cluster) -> bool:
-    return any("one_leader_per_epoch" in str(broken) for broken in cluster.violations)
+    return any(broken["invariant"] == "one_leader_per_epoch" for broken in cluster.violations)
 
 
 def _seed_with_lost_vote(seed: int) -> int:
