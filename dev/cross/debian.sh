@@ -16,7 +16,10 @@ checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 # Other users of the host cannot enter this folder, and so cannot reach the new system's sudo.
 folder=$(mktemp -d /var/tmp/electionlab.XXXXXX)
 system=$folder/system
-trap 'umount -qlR "$system" || true; rm -rf --one-file-system "$folder"' EXIT
+trap 'exit 130' INT TERM  # process 1 ignores the signals that it does not handle
+trap 'kill -KILL -1 2>/dev/null || true
+    umount -qlR "$system" || true
+    rm -rf --one-file-system "$folder"' EXIT
 umask 022
 mkdir "$system"
 mount --bind -o dev,exec,suid "$system" "$system"
@@ -39,4 +42,5 @@ chroot "$system" /usr/sbin/useradd --create-home --shell /bin/bash newcomer
 echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >"$system/etc/sudoers.d/newcomer"
 chroot "$system" /usr/sbin/runuser --login newcomer -c "
     git -c advice.detachedHead=false clone --quiet /srv/electionlab.bundle &&
-    cd electionlab && bash dev/cross/readme_commands.sh $2 $3" </dev/null
+    cd electionlab && bash dev/cross/readme_commands.sh $2 $3" </dev/null &
+wait $!  # unlike a command in the foreground, this lets a signal end the script at once
