@@ -9,7 +9,6 @@ from __future__ import annotations
 import dataclasses
 from typing import NamedTuple
 
-import electionlab as el
 from electionlab.tools.test_raft import spec
 from electionlab.tools.test_raft.spec import BrokenRuleError
 from electionlab.tools.test_raft.state import NOBODY, Log
@@ -31,9 +30,8 @@ class Violation(NamedTuple):
     event: Event
 
 
-def first_violation(trace: el.Trace) -> Violation | None:
+def first_violation(run: Run) -> Violation | None:
     """Returns the first event that Raft does not allow, with the rule that it breaks."""
-    run = Run(trace)
     replay = _Replay(run)
     for event in run.events:
         try:

@@ -11,6 +11,7 @@ import pytest
 
 import electionlab as el
 from electionlab.studies.soak_testing.nemesis import KINDS, fault_schedule
+from tests.python.protocols.raft_rules.events import Run
 from tests.python.protocols.raft_rules.replay import first_violation
 
 VARIANTS: list[dict[str, Any]] = [
@@ -103,12 +104,12 @@ def run_with_faults(seed: int, ms: float = 3000, same_members: bool = False) -> 
 
 
 def broken_rule(trace: el.Trace) -> str | None:
-    violation = first_violation(trace)
+    violation = first_violation(Run(trace))
     return violation and violation.rule
 
 
 def assert_allowed(trace: el.Trace) -> None:
-    assert first_violation(trace) is None
+    assert first_violation(Run(trace)) is None
     # A violation with a note says that two nodes lead at once, which different terms may do.
     rows = map(json.loads, trace.row_lines())
     assert not [row for row in rows if row["kind"] == "violation" and "note" not in row]
