@@ -77,3 +77,12 @@ def test_one_instant_parses_equally_in_several_time_zones(time: str) -> None:
 @pytest.mark.parametrize("time", [b"\xff", b"2026-13-18T15:36:11.693Z"])
 def test_a_line_without_a_valid_time_has_no_event(time: bytes) -> None:
     assert logs.event_in(time + b" 1f became leader at term 3", logs.ETCD) is None
+
+
+def test_zookeeper_reports_when_a_session_expires() -> None:
+    line = (
+        b"2026-01-01 00:00:01,250 [myid:] - INFO  [SessionTracker:o.a.z.s.ZooKeeperServer@643] - "
+        b"Expiring session 0x100000000000001, timeout of 10000ms exceeded"
+    )
+    expected = logs.LogEvent("session_expired", 1_767_225_601_250_000_000, "", 0)
+    assert logs.event_in(line, logs.ZOOKEEPER) == expected
