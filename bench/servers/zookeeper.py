@@ -35,8 +35,6 @@ class ZooKeeperEnsemble(RealCluster):
         init_limit: ZooKeeper's initLimit, in ticks.
         sync_limit: ZooKeeper's syncLimit, in ticks.
         durable: Whether members wait for the disk (ZooKeeper's forceSync).
-        write_delay_ms: If given, each sync is replaced by a wait of this length, which `set_disk`
-            can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut.
         folder: The folder of ZooKeeper's jars. For the default, see
             `bench.servers.harness.discovery.zookeeper`.
@@ -60,19 +58,17 @@ class ZooKeeperEnsemble(RealCluster):
         init_limit: int = 10,
         sync_limit: int = 5,
         durable: bool = False,
-        write_delay_ms: float | None = None,
         partitions: bool = True,
         folder: str | None = None,
         endpoints: Sequence[str] | None = None,
     ) -> None:
-        super().__init__(nodes, partitions, endpoints, write_delay_ms)
+        super().__init__(nodes, partitions, endpoints)
         if self.external:
             return
         self.tick_ms = whole_number("tick_ms", tick_ms, 10, 60_000)
         self.init_limit = whole_number("init_limit", init_limit, 1, 1000)
         self.sync_limit = whole_number("sync_limit", sync_limit, 1, 1000)
-        self.durable = bool(durable) and write_delay_ms is None
-        self._syncs = self.durable or write_delay_ms is not None
+        self.durable = bool(durable)
         self.server = discovery.zookeeper(folder)
         self.system |= {
             "server": f"ZooKeeper {self.server.version}",
@@ -124,7 +120,7 @@ class ZooKeeperEnsemble(RealCluster):
                 "tickTime": self.tick_ms,
                 "initLimit": self.init_limit,
                 "syncLimit": self.sync_limit,
-                "forceSync": "yes" if self._syncs else "no",
+                "forceSync": "yes" if self.durable else "no",
                 "dataDir": data,
                 "clientPort": client[node - 1],
                 "maxClientCnxns": 0,
