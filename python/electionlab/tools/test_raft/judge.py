@@ -162,7 +162,7 @@ class Judge:
         self._follows_logs = False
         self._commits.clear()
         for n in self._nodes.values():
-            n.log, n.sure, n.stable = Log(), 0, 0
+            n.log, n.sure, n.durable = Log(), 0, 0
 
     def _judge_step(self, n: NodeState, request: _Body, answer: _Body) -> None:
         term, leads = answer["term"], answer["role"] == "leader"
@@ -172,7 +172,7 @@ class Judge:
             self._proposed_values.add(request["value"])
         if "store" in answer:
             write = Write(
-                answer["store"], self._line, n.promise, n.log, n.stable, n.hidden, n.commit
+                answer["store"], self._line, n.promise, n.log, n.durable, n.hidden, n.commit
             )
             n.stores.append(write)
         if term != n.term:
@@ -219,16 +219,16 @@ class Judge:
             n.granted, n.led = set(), None
         n.term, n.term_line, n.is_leader = term, self._line, False
         n.vote, n.started = vote if term == promised else NOBODY, self._line
-        n.sure, n.applied, n.heard = n.stable, 0, min(n.heard, term)
+        n.sure, n.applied, n.heard = n.durable, 0, min(n.heard, term)
 
     def _undo_write(self, n: NodeState, write: Write) -> None:
         """Forgets what has waited for a write that is lost: messages, commits and applies."""
         since = write.line
         n.promise, n.hidden = write.promise, write.hidden
         if self._follows_logs:
-            n.log, n.stable, n.commit = write.log, write.stable, write.commit
+            n.log, n.durable, n.commit = write.log, write.durable, write.commit
             if n.log.last < self._first_log.last:
-                n.log, n.stable = self._first_log, self._first_log.last
+                n.log, n.durable = self._first_log, self._first_log.last
         self._commits = [c for c in self._commits if c.node != n.name or c.line < since]
         self._applied_values = {
             i: a for i, a in self._applied_values.items() if a[1] != n.name or a[2] < since
@@ -402,7 +402,7 @@ class Judge:
                 self._stop_following_logs(f"an {kind} gets no {reply_kind} at once")
             if self._follows_logs and n.log != self._leader_logs[n.term]:
                 n.sure = min(n.sure, n.log.common(self._leader_logs[n.term]))
-                n.stable = min(n.stable, n.sure)
+                n.durable = min(n.durable, n.sure)
         for reply in replies:
             if reply["kind"] == "InstallSnapshotReply":
                 # Figure 13 has no flag, so only a later term is a refusal.
@@ -577,7 +577,7 @@ class Judge:
             self._first_log = Log().extended(last, None)
             for n in self._nodes.values():
                 n.log = n.allowed = self._first_log
-                n.sure = n.stable = last
+                n.sure = n.durable = last
 
     def _check_log_end(self, n: NodeState, last: int, says: str) -> None:
         self._learn_first_log(last)
@@ -627,8 +627,8 @@ class Judge:
         if not n.log.agrees(leaders, match):
             description = f"acknowledges entry {match}, although it does not have the leader's"
             raise BrokenRuleError("log_matching", description)
-        if match > n.stable:
-            n.sure, n.stable, n.sure_line = max(n.sure, match), match, self._line
+        if match > n.durable:
+            n.sure, n.durable, n.sure_line = max(n.sure, match), match, self._line
         return match
 
     def _install_snapshot(self, n: NodeState, body: _Body, match: int) -> int:
@@ -669,8 +669,8 @@ class Judge:
         self._compare_with_commits(n, log, commit)
         n.commit = commit
         # A leader has counted its own copy.
-        if n.led == n.term and n.stable < commit <= n.sure:
-            n.stable = commit
+        if n.led == n.term and n.durable < commit <= n.sure:
+            n.durable = commit
 
     def _count_replicas(self, n: NodeState, commit: int) -> None:
         n.matched[n.name] = n.log.last

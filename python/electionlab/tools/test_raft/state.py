@@ -78,7 +78,7 @@ class Write(NamedTuple):
     line: int
     promise: Promise
     log: Log
-    stable: int
+    durable: int
     hidden: int | None
     commit: int
 
@@ -100,7 +100,7 @@ class NodeState:
         matched: The highest index that each node has acknowledged to it since then.
         started: The line of its last start.
         sure: How many entries it must have.
-        stable: How many entries it must also have after a restart.
+        durable: How many entries it must also have after a restart.
         sure_line: The last line that showed those entries.
         hidden: The term in which it may have appended further entries, or None.
         heard: The last term in which it has asked for votes or has heard from a leader.
@@ -126,7 +126,7 @@ class NodeState:
     promise: Promise = dataclasses.field(default_factory=Promise)
     started: int = 0
     sure: int = 0
-    stable: int = 0
+    durable: int = 0
     sure_line: int = 0
     hidden: int | None = None
     heard: int = -1
