@@ -394,7 +394,7 @@ with_progress() {
     # After Ninja has stopped, pip only adds that a subprocess failed.
     grep -E -m 3 -B 2 -A 6 'error:|CMake Error|undefined reference' \
         <(sed '/ninja: build stopped/q' "$log" | cut -c -400) >&2 || tail -n 40 "$log" >&2
-    fail "the build failed; its whole output is in $log"
+    fail "the build failed; its whole output is in $log"$'\n'"To start afresh, remove $root/build"
 }
 
 show_steps() {

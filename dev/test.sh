@@ -6,7 +6,7 @@
 #   dev/test.sh GROUP...   only these groups, with only their own tools
 #
 # Quick groups:
-#   cpp           all C++ test cases; the randomized ones try few seeds
+#   cpp           all C++ test cases, with few seeds for the randomized ones; the unity build
 #   python        the Python tests that are not marked slow
 #   tour          the first notebook
 #   lint          ruff, mypy, clang-format, and the layers of imports and includes
@@ -15,11 +15,11 @@
 #   slow          the Python tests that are marked slow, and the fuzzers of the file readers
 #   docs          the examples in the pages, and all notebooks
 #   accuracy      the simulation against recorded measurements and published figures
-#   packaging     the installed package, its stubs, plugins, the CMake install and the benchmarks
+#   packaging     the installed package, its stubs, plugins, old and new CMake, and the benchmarks
 #   mutants       a dozen wrong protocol rules, which the C++ tests must notice
 #   instructions  the pinned instruction counts (valgrind)
 #   macos         a syntax check of the C++ code for macOS 13.3, with Apple's availability marks
-#   browser       the debugger and the site (Chromium)
+#   browser       ESLint, the debugger and the site (npm, Chromium)
 #   wasm          rebuilds the WebAssembly engine (emscripten)
 #   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
 #   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
@@ -51,7 +51,7 @@ linux_only=(instructions servers sanitize "${by_name[@]}")
 # build_preset NAME [CMAKE_OPTION...]: configures and builds a preset of CMakePresets.json.
 build_preset() {
     say "building the C++ tests with the preset $1"
-    with_progress "$1" cmake --preset "$@"
+    with_progress "$1-configure" cmake --preset "$@"
     with_progress "$1" cmake --build --preset "$1"
 }
 
@@ -197,9 +197,9 @@ group_bindings() {
 # run_golden NAME COMPILER FLAGS
 run_golden() {
     local tree=build/golden-$1
-    with_progress golden cmake --preset dev -B "$tree" -DELECTIONLAB_TESTS_TAG=golden \
+    with_progress "golden-$1-configure" cmake --preset dev -B "$tree" -DELECTIONLAB_TESTS_TAG=golden \
         "-DCMAKE_CXX_COMPILER=$2" "-DCMAKE_CXX_FLAGS_DEBUG=$3"
-    with_progress golden cmake --build "$tree"
+    with_progress "golden-$1" cmake --build "$tree"
     ctest --test-dir "$tree" --no-tests=error --verbose --timeout 1800
 }
 
@@ -280,7 +280,7 @@ group_platforms() {
 group_debian() {
     local run=(bash dev/cross/debian.sh)
     [ "$(id -u)" = 0 ] || run=(sudo "${run[@]}")
-    apt_install debootstrap debian-archive-keyring
+    apt_install debootstrap debian-archive-keyring  # also if present, as testing needs new keys
     "${run[@]}" trixie demo test
     "${run[@]}" testing test demo
 }

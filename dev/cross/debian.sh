@@ -17,6 +17,7 @@ checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 folder=$(mktemp -d /var/tmp/electionlab.XXXXXX)
 system=$folder/system
 trap 'exit 130' INT TERM  # process 1 ignores the signals that it does not handle
+# This kill reaches only the processes in the script's own namespace.
 trap 'kill -KILL -1 2>/dev/null || true
     umount -qlR "$system" || true
     rm -rf --one-file-system "$folder"' EXIT

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Builds the engine as WebAssembly for saved pages. Needs emscripten (apt-get install emscripten).
+"""Builds the engine as WebAssembly for saved pages.
 
-It also needs zopfli (pip install zopfli), unless the build is --quick.
+It needs emscripten, and zopfli unless the build is --quick. `dev/generate.sh wasm` installs both.
 
 The result is committed, so that installing the package needs no emscripten. Build it again when
 tests/browser/test_wasm.py reports that it is stale.
