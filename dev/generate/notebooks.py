@@ -5,8 +5,8 @@
     dev/generate/notebooks.py 05 12             only those whose names begin with 05 or 12
     dev/generate/notebooks.py --write [05 12]   executes and writes them
 
-Text must match exactly. For images, only their number, format and stated size must match, because
-their bytes change with the version of matplotlib and with the fonts.
+Text must match exactly. For images, only their number, format and number of axes must match,
+because their bytes and their size change with the version of matplotlib and with the fonts.
 
 Each notebook runs in an empty folder, as it does for a student. Two tags of code cells matter:
 
@@ -192,7 +192,7 @@ def compared(cell: NotebookNode) -> list[str]:
         else:
             lines += [f"{output.output_type}: {', '.join(sorted(output.data))}"]
             lines += output.data.get("text/plain", "").splitlines()
-    return lines
+    return [re.sub(r"(?<=Figure) size [\d.]+x[\d.]+", "", line) for line in lines]
 
 
 def compared_without_libraries(

@@ -42,7 +42,9 @@ def plot_calibration(
     longest = max(float(result.real_ms.max()), *(float(np.quantile(v, 0.995)) for v in models))
     ax.set_xlim(0, 1.05 * longest)
     fault = {"crash": "killed", "pause": "paused"}[result.measured.fault]
-    real, simulated = (style.digits(np.median(v)) for v in (result.real_ms, result.simulated_ms))
+    real, simulated = (
+        style.digits(float(np.median(v))) for v in (result.real_ms, result.simulated_ms)
+    )
     style.write_title(
         ax,
         f"Median downtime: {real} ms measured, {simulated} ms simulated",

@@ -354,7 +354,7 @@ class _PrefixHashes(NamedTuple):
     @staticmethod
     def of(trace: Trace) -> _PrefixHashes:
         columns = trace.columns
-        mixed = np.zeros(len(trace), dtype=np.uint64)
+        mixed: npt.NDArray[Any] = np.zeros(len(trace), dtype=np.uint64)
         for name in ("time_ns", "kind", "node", "peer", "detail", "role", "leader", "epoch"):
             mixed = (mixed ^ columns[name].astype(np.uint64)) * np.uint64(0x9E3779B97F4A7C15)
             mixed ^= mixed >> np.uint64(29)

@@ -57,7 +57,7 @@ class Room:
     def take_line(self, start: Points, end: Points, cost: float) -> None:
         """Marks a line as drawn."""
         steps = int(min(math.dist(start, end), sum(self._cell_costs.shape))) + 2
-        cells = self._cell_indexes(np.linspace(start, end, steps))
+        cells = self._cell_indexes(np.linspace(start, end, steps, dtype=np.float64))
         self._cell_costs[cells] = np.maximum(self._cell_costs[cells], cost)
 
     def take_box(self, one: Points, other: Points) -> None:

@@ -86,7 +86,7 @@ def rows(trace: Trace) -> pd.DataFrame:
     def nodes(name: str) -> pd.Series[Any]:
         return labels.take(c[name].astype(np.intp)).reset_index(drop=True)
 
-    def names(column: npt.NDArray[Any], values: list[str]) -> pd.Categorical[str]:
+    def names(column: npt.NDArray[Any], values: list[str]) -> pd.api.extensions.ExtensionArray:
         codes: list[int] = column.tolist()
         return pd.Categorical.from_codes(codes, categories=pd.Index(values, dtype="str"))
 

@@ -154,7 +154,7 @@ def published() -> dict[str, Published]:
     Source: D. Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9 (CC BY 4.0),
     digitised from the vector graphics. The package's data/README.md explains how.
     """
-    file = importlib.resources.files(__package__).joinpath("data", "fig16_digitized.csv")
+    file = importlib.resources.files(__package__) / "data" / "fig16_digitized.csv"
     curves: dict[str, Published] = {}
     for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
         curve, mass = row["range_ms"], float(row["mass"])
