@@ -154,7 +154,7 @@ group_browser() {
 group_servers() {
     setup_servers
     run_pytest -n $((cores + 1)) tests/servers
-    run_pytest -n 2 tests/client_faults  # the two systems side by side; they mostly wait
+    run_pytest -n 0 tests/client_faults  # both systems at once would overload two cores
 }
 
 group_wasm() {

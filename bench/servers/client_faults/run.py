@@ -136,16 +136,21 @@ _ISOLATE_SERVER, _CRASH_SERVER = (
 async def short(run: Run) -> list[tuple[str, int]]:
     """Loses one request with each label before and after it takes effect. Most faults come once."""
     choose = random.Random(run.seed).choice
+    at_once = [job for job in scenarios.LOCAL if job[1] >= LONG_TTL_S]
+    within_ttl = [job for job in scenarios.LOCAL if job[1] < LONG_TTL_S]
 
     async def faults() -> list[tuple[str, int]]:
         counts = Counter(label for label, _ in await discover(run))
         # How often a client renews or reads again depends on timing, so the last may not come.
         some = [(label, choose(range(1, max(2, count)))) for label, count in counts.items()]
-        jobs = [*scenarios.LOCAL, *losses(some, lambda: [choose(["silence", "reset"])])]
+        jobs = [*within_ttl, *losses(some, lambda: [choose(["silence", "reset"])])]
         await play_all(run, jobs, 10)
         return some
 
     await run.play(scenarios.no_fault, "/warm")  # the first requests to a JVM are slow
+    # These never wait for a TTL, so two of them keep two cores busy. Beside all the others, a
+    # contender could spend the whole deadline for "at once" waiting for the processor.
+    await play_all(run, at_once, 2)
     requests, _ = await asyncio.gather(faults(), plant(run))
     for strike in (_stop_all_servers(3, "crash"), _ISOLATE_SERVER):
         await scenarios.hit_servers(run, paths(3), strike)
