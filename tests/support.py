@@ -71,7 +71,7 @@ def messages_in_flight(cluster: el.Cluster) -> list[el.types.PendingEvent]:
 
 def rows(trace: el.Trace, **wanted: Any) -> list[dict[str, Any]]:
     """The rows whose fields have the given values."""
-    found = [trace.row(i) for i in range(len(trace))]
+    found = [trace[i] for i in range(len(trace))]
     return [row for row in found if all(row.get(k) == v for k, v in wanted.items())]
 
 

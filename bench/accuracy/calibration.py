@@ -38,7 +38,7 @@ MEASURED = ROOT / "bench/accuracy/data"
 
 def save(trace: Any, name: str, title: str) -> None:
     """Plots a trace, starting just before its first leader."""
-    rows = map(trace.row, range(len(trace)))
+    rows = map(trace._row, range(len(trace)))
     first = next(row for row in rows if row["kind"] == "leader")
     ax = trace.plot(start_ms=max(0.0, first["time_ns"] / 1e6 - 150))
     write_title(ax, title)

@@ -53,7 +53,7 @@ class Figure:
         stops = []
         for value in self.values:
             made = self.make(value)
-            shown = {"header": next(made.trace.file_lines())} if self.outcome else made.data()
+            shown = {"header": next(made.trace._file_lines())} if self.outcome else made.data()
             stops.append({"words": words(value), **shown})
         first = self.values.index(self.first)
         return {"control": self.control, "outcome": self.outcome, "first": first, "stops": stops}

@@ -252,7 +252,7 @@ def write_stories(browser: Any) -> None:
         for number, (name, tell) in enumerate(stories.STORIES.items(), 1):
             story, (sentence, later_ms) = tell(), MOMENTS[name]
             event = list(story.sentences.values())[sentence]
-            columns = story.trace.columns
+            columns = story.trace._columns
             ms = columns["time_ns"][columns["step"] == event][0] / 1e6 + later_ms + 0.01
             page.goto("about:blank")
             page.goto(f"{path.as_uri()}#{number}@{ms}")

@@ -30,7 +30,7 @@ import sys
 
 import lazy_loader
 
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 
 __getattr__, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
@@ -38,7 +38,7 @@ __getattr__, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 # which fails in a browser without Matplotlib.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
-suggest_names(__name__)
+public_module(__name__)
 
 # Asking `_util.system` would load the engine, and double the time of this import.
 if sys.platform == "emscripten":  # noqa: TID251

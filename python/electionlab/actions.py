@@ -13,7 +13,7 @@ from typing import Any, Literal
 
 from electionlab import _core
 from electionlab._core import PendingEvent
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, checked_label, label_of
 from electionlab._util.validation import is_real, real_number
@@ -701,4 +701,4 @@ def at_random(
     return _make_action("at_random", plan={k: v for k, v in plan.items() if v is not None})
 
 
-suggest_names(__name__)
+public_module(__name__)

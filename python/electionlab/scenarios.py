@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from electionlab import _core
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 
 __all__ = ["run"]
@@ -42,4 +42,4 @@ def run(directives: str) -> str:
     return with_output.partition("\n----\n")[2].strip("\n")
 
 
-suggest_names(__name__)
+public_module(__name__)

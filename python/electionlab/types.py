@@ -5,14 +5,14 @@ The results of sweeps, checks and studies are in `electionlab.sweeps`, `election
 """
 
 from electionlab._core import Event, PendingEvent
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 from electionlab._util.validation import UsageWarning
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.tools.advise.result import Advice
 from electionlab.tools.test_raft.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
-from electionlab.traces.trace import MessageLabel, Note, Row, TraceError
+from electionlab.traces.trace import Note, Row, TraceError
 
 __all__ = [
     "Advice",
@@ -20,7 +20,6 @@ __all__ = [
     "Failover",
     "Leader",
     "LogEntry",
-    "MessageLabel",
     "Metrics",
     "NoLeader",
     "Node",
@@ -35,4 +34,4 @@ __all__ = [
 ]
 
 
-suggest_names(__name__)
+public_module(__name__)

@@ -199,8 +199,7 @@ def test_ping_intervals_can_be_random_as_in_kazoo() -> None:
     recipe = el.protocols.make_protocol("zk_recipe", 3, {"ping_interval_ms": (120, 180)})
     cluster = el.Cluster(recipe, seed=2)
     cluster.run(until=3000)
-    rows = map(cluster.trace.row, range(len(cluster.trace)))
-    sent = [r for r in rows if r["kind"] == "send" and r["node"] == 1]
+    sent = [r for r in cluster.trace if r["kind"] == "send" and r["node"] == 1]
     after = itertools.pairwise(sent)
     waits = [(b["time_ns"] - a["time_ns"]) / 1e6 for a, b in after if b["message_kind"] == "Ping"]
     assert len(waits) > 10

@@ -20,7 +20,7 @@ class Run:
 
     def __init__(self, cluster: el.Cluster) -> None:
         self.cluster, trace = cluster, cluster.trace
-        self.rows = [trace.row(i) for i in range(len(trace))]
+        self.rows = [trace[i] for i in range(len(trace))]
         self.events = [Event(self, number) for number in range(cluster.event_count + 1)]
         for row in self.rows:
             self.events[row["step"]].rows.append(row)

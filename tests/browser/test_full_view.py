@@ -497,7 +497,7 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
     cluster = save_failover(el.Raft(nodes=5), path)
     trace = cluster.trace
     assert path.stat().st_size < 1_000_000
-    leaders = [row["step"] for row in map(trace.row, range(len(trace))) if row["kind"] == "leader"]
+    leaders = [row["step"] for row in map(trace._row, range(len(trace))) if row["kind"] == "leader"]
     with Watched(browser) as watched:
         page = watched.page
         page.add_init_script("delete globalThis.WebAssembly")
@@ -533,7 +533,7 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
         expect_text(page, ".el-status", "★ event 0")
         page.focus(".el-log")
         page.keyboard.press(" ")
-        expect_event(page, trace.columns["step"][-1].item())
+        expect_event(page, trace._columns["step"][-1].item())
         command(page, "Bookmarks", "event 0")
         expect_event(page, 0)
 

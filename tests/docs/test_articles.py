@@ -23,7 +23,7 @@ def runs(figure: str) -> dict[Any, el.Cluster]:
 
 def rows(cluster: el.Cluster, kind: str, **wanted: Any) -> list[dict[str, Any]]:
     trace = cluster.trace
-    every = (trace.row(index) for index in range(len(trace)))
+    every = (trace[index] for index in range(len(trace)))
     return [row for row in every if row["kind"] == kind and wanted.items() <= row.items()]
 
 

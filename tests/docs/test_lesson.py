@@ -16,7 +16,7 @@ PLAN = " ".join((ROOT / "docs/teaching/lesson.md").read_text(encoding="utf-8").s
 
 def rows(story: str, kind: str) -> list[dict[str, Any]]:
     trace = STORIES[story]().trace
-    return [row for row in map(trace.row, range(len(trace))) if row["kind"] == kind]
+    return [row for row in map(trace._row, range(len(trace))) if row["kind"] == kind]
 
 
 def test_the_stories_have_the_numbers_that_the_lesson_uses() -> None:

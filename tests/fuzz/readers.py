@@ -96,7 +96,7 @@ def _read_trace(data: bytes) -> bool:
         assert repr(trace).isprintable()
         trace.to_frame()
         taken = "observed" in trace.recipe or not trace.why_read_only
-        trace.columns  # noqa: B018
+        trace._columns  # noqa: B018
     except ValueError as error:
         taken = _refused(error)
     (grade,) = el.classroom.grade(path, "two_leaders", seeds={path.stem: 1})
@@ -135,7 +135,7 @@ def _observed() -> list[bytes]:
 
 
 def _body(trace: el.Trace) -> bytes:
-    return "".join(line + "\n" for line in list(trace.file_lines())[:-1]).encode()
+    return "".join(line + "\n" for line in list(trace._file_lines())[:-1]).encode()
 
 
 # --- handwritten files ----------------------------------------------------------------------------
@@ -299,7 +299,7 @@ def _read_logs(data: bytes) -> bool:
             recorder.view(seen.wall_ns, 1, seen.role, seen.leader, seen.epoch)
         trace = recorder.trace(2**62)
         assert str(trace).replace("\n", "").isprintable()
-        trace.columns  # noqa: B018
+        trace._columns  # noqa: B018
     return taken
 
 

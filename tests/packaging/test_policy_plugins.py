@@ -129,5 +129,5 @@ def test_a_compiled_policy_can_use_delays_random_numbers_and_containers(tmp_path
         cluster.run(1500)
         assert (cluster.fingerprint, cluster.event_count) == (fingerprint, events)
         states = [node.memory["timeout_policy"] for node in cluster.nodes.values()]
-        runs.append((list(cluster.trace.row_lines(0)), states))
+        runs.append((list(cluster.trace._row_lines(0)), states))
     assert runs[0] == runs[1]

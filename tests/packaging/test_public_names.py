@@ -29,13 +29,7 @@ def exported(module: ModuleType) -> dict[str, Any]:
     """The public names of a module, including its public submodules."""
     if module is el:
         return {name: getattr(el, name) for name in dir(el) if not name.startswith("_")}
-    if hasattr(module, "__all__"):
-        return {name: getattr(module, name) for name in module.__all__}
-    return {
-        name: value
-        for name, value in vars(module).items()
-        if not name.startswith("_") and getattr(value, "__module__", None) == module.__name__
-    }
+    return {name: getattr(module, name) for name in module.__all__}
 
 
 def public_modules(module: ModuleType = el, path: str = "el") -> Iterator[tuple[str, ModuleType]]:
@@ -82,6 +76,11 @@ def test_a_public_submodule_can_be_imported_by_its_name(path: str) -> None:
     name = "electionlab" + path.removeprefix("el")
     assert importlib.import_module(name) is MODULES[path]
     assert MODULES[path].__name__ == name
+
+
+def test_a_public_module_lists_only_its_public_names() -> None:
+    for path, module in MODULES.items():
+        assert set(dir(module)) - {"__version__"} == set(exported(module)), path
 
 
 def test_each_public_name_is_exported_by_one_module() -> None:

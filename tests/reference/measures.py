@@ -240,7 +240,7 @@ class Run:
         }
 
     def messages(self) -> dict[str, Any]:
-        trace, columns = self.trace, self.trace.columns
+        trace, columns = self.trace, self.trace._columns
         labels, names = [None, *trace.labels], trace.message_kinds
         changed = [state.row for state in self.states]
         found: dict[Any, Any] = Counter()

@@ -163,8 +163,8 @@ class State:
 
 
 def rows_of(trace: el.Trace, *kinds: str) -> list[int]:
-    wanted = np.array([kind in kinds for kind in trace.row_kinds])
-    return np.flatnonzero(wanted[trace.columns["kind"]]).tolist()
+    wanted = np.array([kind in kinds for kind in trace._row_kinds])
+    return np.flatnonzero(wanted[trace._columns["kind"]]).tolist()
 
 
 def links_of(fields: dict[str, Any], nodes: Iterable[Node]) -> set[Link]:
@@ -224,7 +224,7 @@ def effect(state: State, row: el.types.Row, trace: el.Trace) -> dict[str, Any] |
         case "set_link" | "set_clock" | "set_disk" | "slow":
             return {}
         case "command" if not is_down:
-            rows = [trace[i] for i in np.flatnonzero(trace.columns["step"] == row["step"])]
+            rows = [trace[i] for i in np.flatnonzero(trace._columns["step"] == row["step"])]
             views = [View(r.role, r.leader, r.epoch) for r in rows if r.kind == "view"]
             old = state.views[node]
             same = {old, old._replace(role="paused"), old._replace(role="leader")}
@@ -238,7 +238,7 @@ def leader_snapshots(cluster: el.Cluster, trace: el.Trace) -> dict[int, el.types
 
     A trace has neither logs nor configurations, so this steps back through a copy of the run.
     """
-    columns, leader = trace.columns, trace.roles.index("leader")
+    columns, leader = trace._columns, trace._roles.index("leader")
     rows = {}
     for i in rows_of(trace, "note", "write", "action")[::-1] + rows_of(trace, "view")[::-1]:
         if columns["role"][i] == leader:

@@ -44,7 +44,7 @@ REQUESTS = [
 
 
 def header_of(cluster: el.Cluster) -> str:
-    return next(cluster.trace.file_lines())
+    return next(cluster.trace._file_lines())
 
 
 @functools.cache

@@ -171,8 +171,10 @@ class _LazyMessage:
         return str, (str(self),)
 
 
-def suggest_names(module: str, **elsewhere: str) -> None:
-    """Makes an unknown attribute of a module suggest a public name of the whole package.
+def public_module(module: str, **elsewhere: str) -> None:
+    """Makes a module list only its public names, and suggest one for an unknown attribute.
+
+    The public names are those in ``__all__``, unless the module has a ``__dir__`` of its own.
 
     Args:
         module: The module's name.
@@ -181,6 +183,7 @@ def suggest_names(module: str, **elsewhere: str) -> None:
     this = sys.modules[module]
     # A module that imports its names on first use has a hook already.
     load = vars(this).get("__getattr__")
+    vars(this).setdefault("__dir__", lambda: this.__all__)
     lazy_names = frozenset(dir(this))
 
     def __getattr__(name: str) -> Any:
@@ -201,7 +204,6 @@ def suggest_names(module: str, **elsewhere: str) -> None:
             for each in importlib.import_module(f"electionlab.{home}").__all__
         }
         paths |= {each: start + each for each in dir(sys.modules["electionlab"])}
-        own = dir(this) if load is not None else this.__all__
-        return str(no_attribute(f"module {module!r}", name, own, paths | elsewhere))
+        return str(no_attribute(f"module {module!r}", name, dir(this), paths | elsewhere))
 
     vars(this)["__getattr__"] = __getattr__

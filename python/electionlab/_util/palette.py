@@ -53,7 +53,7 @@ class SignStyle:
     width: float
 
 
-#: The style of each sign that a protocol can give a message; see `electionlab.types.MessageLabel`.
+#: The style of each sign that a protocol can give a message; see `traces.trace.MessageLabel`.
 SIGNS: dict[str, SignStyle] = {
     "ask": SignStyle(CANDIDATE, 1.1),
     "entries": SignStyle(INK, 1.1),

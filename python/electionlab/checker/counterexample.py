@@ -154,8 +154,8 @@ class ReplayedRun:
         """
         cluster, events = self._replay(len(self.steps))
         trace = cluster.trace
-        note_rows = np.flatnonzero(trace.columns["kind"] == trace.row_kinds.index("note"))
-        note_steps = trace.columns["step"][note_rows]
+        note_rows = np.flatnonzero(trace._columns["kind"] == trace._row_kinds.index("note"))
+        note_steps = trace._columns["step"][note_rows]
         descriptions: list[list[str]] = []
         begin, ticks = events[0], 0
         for step, end in zip(self.steps, events[1:], strict=True):

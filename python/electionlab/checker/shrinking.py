@@ -113,19 +113,19 @@ def steps_of(cluster: Cluster) -> list[Step]:
     steps: list[Step] = []
     # The crashed nodes that have lost their disks. These nodes will restart with an empty disk.
     empty: set[Any] = set()
-    rows = [trace.row(number) for number in range(len(trace))]
+    rows = [trace[number] for number in range(len(trace))]
     deliveries = Counter(row["message"] for row in rows if row["kind"] == "deliver")
     for number, row in enumerate(rows):
         kind, node = row["kind"], row.get("node")
         when = {"at_ms": row["time_ns"] / 1e6, "event": row["step"]}
-        done = trace.action(number)
+        done = trace._action(number)
         step: Step | None = None
         if kind == "deliver":
             message = {
                 "from": row["peer"],
                 "to": node,
                 "kind": row["message_kind"],
-                "fields": trace.message(number) or {},
+                "fields": trace._message(number) or {},
             }
             step = {"step": "deliver", "node": node, "message": message}
             # All copies of a message have the same number. If another one arrives later, the replay

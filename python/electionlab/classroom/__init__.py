@@ -8,7 +8,7 @@ the notebooks, and `sliders` repeats an experiment in one. Their exercises are i
 
 import lazy_loader
 
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 
 __getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)
-suggest_names(__name__)
+public_module(__name__)

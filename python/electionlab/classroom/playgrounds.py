@@ -231,7 +231,7 @@ def _describe_protocol(
         "definition": definition,
         "interval": heartbeat_interval_of(protocol, None, any_phase=True),
         "worst_link": worst_link(link),
-        "header": json.loads(next(trace.file_lines())),
+        "header": json.loads(next(trace._file_lines())),
         "initial": {
             "nodes": protocol.nodes,
             "timeout": timeout and canonical(protocol.options[timeout["option"]]),

@@ -10,6 +10,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.attributes import public_module
 from electionlab._util.validation import meant, path_of
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network, Resource
@@ -51,7 +52,7 @@ class Story:
 def _event_times(trace: Trace) -> Iterator[tuple[int, float]]:
     """Yields the number and the time in ms of each event. The start is event 0."""
     yield 0, 0.0
-    columns = trace.columns
+    columns = trace._columns
     yield from zip(columns["step"].tolist(), (columns["time_ns"] / 1e6).tolist(), strict=True)
 
 
@@ -65,7 +66,7 @@ class _RowCursor:
     def find(self, kind: str, **fields: Any) -> dict[str, Any]:
         """Returns the next trace row with this kind and these fields, or raises a LookupError."""
         for index in range(self._next_index, len(self.trace)):
-            row = self.trace.row(index)
+            row = self.trace[index]
             known = {**row.get("fields", {}), **row}
             if row["kind"] == kind and all(known.get(name) == v for name, v in fields.items()):
                 self._next_index = index + 1
@@ -453,3 +454,21 @@ def write_stories(path: str | os.PathLike[str], names: Iterable[str] = tuple(STO
     debugger.write_stories(
         target, "How computers elect a leader", {s.title: (s.trace, s.sentences) for s in stories}
     )
+
+
+__all__ = [
+    "STORIES",
+    "Story",
+    "bully",
+    "lease",
+    "partition",
+    "paxos",
+    "raft",
+    "ring",
+    "split_vote",
+    "story_named",
+    "write_stories",
+    "zookeeper",
+]
+
+public_module(__name__)

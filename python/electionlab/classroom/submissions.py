@@ -353,13 +353,13 @@ class _PrefixHashes(NamedTuple):
 
     @staticmethod
     def of(trace: Trace) -> _PrefixHashes:
-        columns = trace.columns
+        columns = trace._columns
         mixed: npt.NDArray[Any] = np.zeros(len(trace), dtype=np.uint64)
         for name in ("time_ns", "kind", "node", "peer", "detail", "role", "leader", "epoch"):
             mixed = (mixed ^ columns[name].astype(np.uint64)) * np.uint64(0x9E3779B97F4A7C15)
             mixed ^= mixed >> np.uint64(29)
         places = np.arange(1, len(trace) + 1, dtype=np.uint64) * np.uint64(0xBF58476D1CE4E5B9)
-        acts = np.flatnonzero(columns["kind"] == trace.row_kinds.index("action"))
+        acts = np.flatnonzero(columns["kind"] == trace._row_kinds.index("action"))
         min_rows = int(acts[0]) + 1 if acts.size else len(trace)
         return _PrefixHashes(np.cumsum(mixed * (places | np.uint64(1)), dtype=np.uint64), min_rows)
 

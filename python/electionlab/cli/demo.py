@@ -107,7 +107,7 @@ def _tell_election(cluster: Cluster, since: str) -> Iterator[str]:
     began_ms, first_row = cluster.now, len(cluster.trace)
     leader = cluster.run_until_leader(DEADLINE_MS)
     trace = cluster.trace
-    for row in map(trace.row, range(first_row, len(trace))):
+    for row in map(trace._row, range(first_row, len(trace))):
         if row["kind"] == "timer" and row["role"] == "candidate":
             yield (
                 f"{row['time_ns'] / 1e6:4.0f} ms  node {row['node']} hears from no leader, so it "

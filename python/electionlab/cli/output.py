@@ -191,7 +191,7 @@ def _print_run(
         if any(logs.values()):
             document["logs"] = {n: [asdict(entry) for entry in log] for n, log in logs.items()}
         if show_routine:
-            document["rows"] = [trace.row(i) for i in range(len(trace))]
+            document["rows"] = [trace[i] for i in range(len(trace))]
         print_json(document)
     else:
         typer.echo(f"{cluster.protocol!r}, seed {cluster.seed}\n")

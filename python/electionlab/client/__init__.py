@@ -40,3 +40,8 @@ __all__ = [
     "UnavailableError",
     "ZooKeeperElection",
 ]
+
+
+# This package imports nothing else of electionlab, so it cannot call `public_module`.
+def __dir__() -> list[str]:
+    return __all__

@@ -38,8 +38,8 @@ def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
     Yields:
         Lines without newlines. If routine steps were omitted, the last line says how many.
     """
-    kinds = [trace.row_kinds[kind] for kind in trace.columns["kind"]]
-    steps = trace.columns["step"]
+    kinds = [trace._row_kinds[kind] for kind in trace._columns["kind"]]
+    steps = trace._columns["step"]
     bounds = [0, *(np.flatnonzero(np.diff(steps)) + 1).tolist(), len(trace)]
     lines = list(trace.lines())
     hidden = 0
@@ -67,12 +67,12 @@ def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
 def _is_routine(trace: Trace, kinds: list[str], first: int, end: int) -> bool:
     if any(kinds[row] not in _ROUTINE_ROWS for row in range(first, end)):
         return False
-    columns = trace.columns
+    columns = trace._columns
     for row in range(first, end):
         if columns["message_kind"][row] >= 0:
             name = trace.message_kinds[columns["message_kind"][row]]
         elif columns["timer"][row] >= 0:
-            name = trace.timers[columns["timer"][row]]
+            name = trace._timers[columns["timer"][row]]
         else:
             continue
         if not name.lower().startswith(_ROUTINE_NAMES):
@@ -81,7 +81,7 @@ def _is_routine(trace: Trace, kinds: list[str], first: int, end: int) -> bool:
 
 
 def _is_follower(trace: Trace, row: int) -> bool:
-    return str(trace.roles[trace.columns["role"][row]]) == "follower"
+    return str(trace._roles[trace._columns["role"][row]]) == "follower"
 
 
 def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterator[str]:
@@ -89,12 +89,12 @@ def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterato
 
     Consecutive rows that send the same message to several nodes are merged into one line.
     """
-    columns, send = trace.columns, trace.row_kinds.index("send")
+    columns, send = trace._columns, trace._row_kinds.index("send")
 
     def message(row: int) -> object:
         if columns["kind"][row] != send:
             return row
-        return columns["node"][row], columns["message_kind"][row], trace.message(row)
+        return columns["node"][row], columns["message_kind"][row], trace._message(row)
 
     for _, group in itertools.groupby(rows, message):
         same = list(group)

@@ -187,7 +187,7 @@ class _Comparison:
             raise ValueError("its rows do not match the replay")
 
     def _compare_rows(self, trace: Trace) -> None:
-        for made in trace.row_lines(self._rows_compared):
+        for made in trace._row_lines(self._rows_compared):
             if self._rows.readline() != made.encode() + b"\n":
                 raise ValueError(f"line {self._rows_compared + 2} does not match the replay")
             self._rows_compared += 1

@@ -38,12 +38,12 @@ def saved_run(
 
     The arguments are those of `Trace.to_html`.
     """
-    rows = [{"fields": {}, **trace.row(i), "line": trace._core.line(i)} for i in range(len(trace))]
+    rows = [{"fields": {}, **trace[i], "line": trace._core.line(i)} for i in range(len(trace))]
     ids = {label: number for number, label in enumerate(trace.labels, start=1)}
     epoch_text = functools.cache(trace.epoch_text)
     for index, row in enumerate(rows):
         row["epoch_text"] = epoch_text(row.get("epoch", 0))
-        if label := trace.message_label(index):
+        if label := trace._message_label(index):
             row["label"], row["sign"] = label
         row |= {key: ids.get(row[key], 0) for key in ("node", "peer", "leader") if key in row}
     events = [list(group) for _, group in itertools.groupby(rows, lambda row: row.get("step"))]
@@ -58,7 +58,7 @@ def saved_run(
         "actors": trace.actors,
         "seed": seed,
         "quorum": trace.nodes // 2 + 1,
-        "timers": trace.timers,
+        "timers": trace._timers,
         "kinds": ["member"] * trace.nodes + trace._about["services"],
         "commands": [],
         "chunk": 256,

@@ -169,7 +169,7 @@ def page_of(
 def _run_block(run: SavedRun) -> str:
     # Embed the trace in the HTML page without its last line, the checksum. The page computes the
     # checksum itself when the reader saves the trace.
-    *lines, _checksum = run.trace.file_lines()
+    *lines, _checksum = run.trace._file_lines()
     labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
     return _data_block(labels, _gzip_text(run.recording + "\n".join([*lines, ""])))
 

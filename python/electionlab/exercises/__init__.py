@@ -17,6 +17,7 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
+from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.text import counted
 from electionlab._util.validation import no_such, whole_number
@@ -328,3 +329,5 @@ __all__ = [
     "right",
     "wrong",
 ]
+
+public_module(__name__)

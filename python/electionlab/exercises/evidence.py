@@ -83,18 +83,18 @@ def _events(trace: Trace, messages: Sequence[str]) -> Iterator[_Event]:
     """Yields the faults and the changes of leader, and either the messages or the candidacies."""
     roles: dict[Any, str] = {}
     reign = 0  # candidacies share a line until the next fault or change of leader
-    wanted = [trace.row_kinds.index(kind) for kind in ("action", "view", "send", "violation")]
-    for index in np.flatnonzero(np.isin(trace.columns["kind"], wanted)).tolist():
-        row, text = trace.row(index), ""
+    wanted = [trace._row_kinds.index(kind) for kind in ("action", "view", "send", "violation")]
+    for index in np.flatnonzero(np.isin(trace._columns["kind"], wanted)).tolist():
+        row, text = trace[index], ""
         if row.kind == "send":
             if row.message_kind in messages:
                 answer = {True: " (yes)", False: " (no)"}.get(row.fields.get("granted"), "")
                 kind = f"{row.message_kind}{answer}"
                 yield _Event(row.time_ms, kind, (row.time_ms, kind), row.node, row.peer)
         elif row.kind != "view":
-            if (action := trace.action(index)) and action["action"] == "set_timer":
+            if (action := trace._action(index)) and action["action"] == "set_timer":
                 continue  # it is no fault, and only sets the scene
-            text = trace.line(index).partition(" ms ")[2].strip()
+            text = trace._line(index).partition(" ms ")[2].strip()
         elif row.role != "paused":
             before, roles[row.node] = roles.get(row.node), row.role
             if row.role == "leader" and before != "leader":

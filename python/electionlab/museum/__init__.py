@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named
 from electionlab.museum import classics, raft, raft_log, services
@@ -72,3 +73,5 @@ __all__: Sequence[str] = [
     "names",
     "run",
 ]
+
+public_module(__name__)

@@ -5,7 +5,7 @@ function never shows the figure or changes Matplotlib's global settings. The tit
 figure's main finding and is computed from the data. To replace it, call ``ax.set_title(text)``.
 """
 
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 from electionlab._util.optional import require
 
 require("matplotlib")
@@ -32,4 +32,4 @@ __all__ = [
 ]
 
 
-suggest_names(__name__)
+public_module(__name__)

@@ -354,7 +354,7 @@ def _replay_log_changes(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float
     Returns two lists. The first holds the members' states at the end of the range. The second holds
     a (node id, time, log) tuple for each change of a log.
     """
-    cluster, c = lanes.trace.replay(), lanes.trace.columns
+    cluster, c = lanes.trace.replay(), lanes.trace._columns
     times = c["time_ns"] / 1e6
     first, last = (
         int(c["step"][times <= t].max(initial=0)) for t in (lanes.start_ms, lanes.end_ms)

@@ -27,9 +27,9 @@ def trace_html(trace: Trace) -> str:
     Returns:
         An HTML image, or "" if no diagram of this run would be readable.
     """
-    kinds = trace.columns["kind"]
+    kinds = trace._columns["kind"]
     count = dict(
-        zip(trace.row_kinds, np.bincount(kinds, minlength=len(trace.row_kinds)), strict=True)
+        zip(trace._row_kinds, np.bincount(kinds, minlength=len(trace._row_kinds)), strict=True)
     )
     if not len(trace) or trace.actors > _MAX_LANES:
         return ""

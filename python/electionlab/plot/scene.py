@@ -117,10 +117,10 @@ def scenes_of(
     node_map = NodeMap.of(trace.topology, trace.labels, trace.nodes)
     services = timeline.actor_names(trace)[trace.nodes :]
     word, caption = trace.epoch_word, lanes.describe(trace)
-    kinds, roles, c = trace.message_kinds, trace.roles, trace.columns
+    kinds, roles, c = trace.message_kinds, trace._roles, trace._columns
     cuts, said = timeline.cut_spans(trace), timeline.message_labels(trace, flights)
     samples = values.samples_of(lanes.make_lanes(trace, times_ms[0], times_ms[-1], None))
-    rows = c["kind"] == trace.row_kinds.index("view")
+    rows = c["kind"] == trace._row_kinds.index("view")
     columns = (c[name][rows].tolist() for name in ("time_ns", "node", "role", "leader", "epoch"))
     views = list(zip(*columns, strict=True))[::-1]
     nodes = [NodeState("down")] * trace.actors

@@ -39,7 +39,7 @@ def samples_of(lanes: Lanes) -> dict[int, list[Sample]]:
 
     The result is empty if the run cannot be replayed, or is too large for values to be read.
     """
-    trace, c = lanes.trace, lanes.trace.columns
+    trace, c = lanes.trace, lanes.trace._columns
     protocol = trace._about.get("object")
     undeclared = isinstance(protocol, UserProtocol) and not protocol.shown_values
     times = c["time_ns"] / 1e6

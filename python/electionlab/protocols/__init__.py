@@ -7,7 +7,7 @@ and a `Message`. A `Topology` holds the ring or graph on which a protocol runs.
 `load_timeout_policy` loads a timeout policy for Raft that was written in C++.
 """
 
-from electionlab._util.attributes import suggest_names
+from electionlab._util.attributes import public_module
 from electionlab.model.timeout_policy import load_timeout_policy
 from electionlab.model.topology import Topology
 from electionlab.model.user_protocol import ClusterState, Message, NodeContext
@@ -35,4 +35,4 @@ __all__ = [
 ]
 
 
-suggest_names(__name__)
+public_module(__name__)

@@ -20,6 +20,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.validation import is_real, milliseconds, real_number, truth, whole_number
@@ -531,3 +532,5 @@ __all__: Sequence[str] = [
     "split_vote_probability",
     "swim_detection_periods",
 ]
+
+public_module(__name__)

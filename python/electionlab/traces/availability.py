@@ -72,8 +72,8 @@ def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, flo
         return None
 
     within = round(within_ms * 1e6)
-    columns = trace.columns
-    kinds, roles = trace.row_kinds, trace.roles
+    columns = trace._columns
+    kinds, roles = trace._row_kinds, trace._roles
     deliver, view = kinds.index("deliver"), kinds.index("view")
     leads = roles.index("leader")
     answers = [trace.message_kinds.index(name) for name in _HEARTBEAT_REPLIES]
@@ -105,7 +105,7 @@ def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, flo
             epochs[node], heard[node] = epoch, {node: end}
         # Record the time of a heartbeat reply. Skip a reply with term 0, because it belongs to the
         # failure detector and does not acknowledge a Raft leader.
-        if columns["kind"][row] == deliver and trace.message(int(row)) != {"term": 0}:
+        if columns["kind"][row] == deliver and trace._message(int(row)) != {"term": 0}:
             heard[node][int(columns["peer"][row])] = now
         since = heard_by_quorum(heard[node])
         if since is None:

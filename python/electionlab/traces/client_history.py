@@ -76,9 +76,9 @@ def answers(trace: Trace) -> pd.DataFrame:
     """Returns the client requests of a run and their outcomes; see `electionlab.Trace.answers`."""
     if trace.protocol.removesuffix("_with_workload") != "raft_log":
         raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft_log'")
-    columns, kinds = trace.columns, trace.row_kinds
+    columns, kinds = trace._columns, trace._row_kinds
     crash = (columns["kind"] == kinds.index("view")) & (
-        columns["role"] == trace.roles.index("down")
+        columns["role"] == trace._roles.index("down")
     )
     rows: list[Row] = []
     # The pending requests by node and kind of request, and then by key.
@@ -86,7 +86,7 @@ def answers(trace: Trace) -> pd.DataFrame:
     # The reads that the current event has answered, until a note says which entry they saw.
     reads: list[Row] = []
     for i in np.flatnonzero(crash | (columns["kind"] == kinds.index("note"))):
-        node, now, note = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.note(int(i))
+        node, now, note = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace._note(int(i))
         # A row without a note must be a crash, because the loop visits only notes and crashes. A
         # crashed node never answers its pending requests, so their outcome is unknown.
         if note is None:

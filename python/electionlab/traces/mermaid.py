@@ -63,7 +63,7 @@ def _note_line(at_ms: float, row: float, over: str, text: str) -> _Line:
 
 
 def _arrow_line(trace: Trace, message: timeline.Message) -> _Line:
-    fields = fields_in_words(trace.message(message.row) or {})
+    fields = fields_in_words(trace._message(message.row) or {})
     text = message.kind + (f"({fields})" if fields else "")
     if message.fate != "delivered":
         text += f" [{message.fate}" + (f", {message.reason}]" if message.reason else "]")
@@ -94,7 +94,7 @@ def _leader_lines(trace: Trace, start: float, end: float) -> Iterator[_Line]:
 
 def _fault_lines(trace: Trace, start: float, end: float) -> Iterator[_Line]:
     """Yields a note for each crash, pause, restart, resumption and violation."""
-    c, roles, kinds = trace.columns, trace.roles, trace.row_kinds
+    c, roles, kinds = trace._columns, trace._roles, trace._row_kinds
     view, violation = kinds.index("view"), kinds.index("violation")
     role_of: dict[int, str] = {}
     at_start: dict[int, str] = {}
@@ -102,7 +102,7 @@ def _fault_lines(trace: Trace, start: float, end: float) -> Iterator[_Line]:
         at, node, role = c["time_ns"][row] / 1e6, int(c["node"][row]), roles[c["role"][row]]
         if c["kind"][row] == violation:
             if start <= at <= end:
-                yield _note_line(at, row, f"n{max(node, 1)}", f"violation of {trace.text(row)}")
+                yield _note_line(at, row, f"n{max(node, 1)}", f"violation of {trace._text(row)}")
             continue
         before, role_of[node] = role_of.get(node), role
         if at < start:
@@ -122,8 +122,8 @@ def _cut_lines(trace: Trace, start: float, end: float, everyone: str) -> Iterato
     spans = timeline.cut_spans(trace)
     starts = {span.start_ms for span in spans}
     # The row of the last change at each instant, so that a note follows what was sent before it.
-    c, cutting = trace.columns, [_core.action_kinds.index(a) for a in ("partition", "cut", "heal")]
-    changes = (c["kind"] == trace.row_kinds.index("action")) & np.isin(c["detail"], cutting)
+    c, cutting = trace._columns, [_core.action_kinds.index(a) for a in ("partition", "cut", "heal")]
+    changes = (c["kind"] == trace._row_kinds.index("action")) & np.isin(c["detail"], cutting)
     row_at = {c["time_ns"][row] / 1e6: row for row in np.flatnonzero(changes).tolist()}
     for span in spans:
         if span.start_ms > end or span.end_ms <= start:

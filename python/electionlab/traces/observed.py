@@ -47,10 +47,10 @@ class ObservedTrace(ReadOnlyTrace):
             digest.update(json.dumps(row, sort_keys=True).encode() + b"\n")
         return digest.hexdigest()[:16]
 
-    def _file_lines(self) -> Iterator[str]:
+    def _header_and_rows(self) -> Iterator[str]:
         recipe = {**self.recipe, "rows": len(self), "hash": self.hash}
         yield json.dumps(recipe, ensure_ascii=False, allow_nan=False)
-        yield from self.row_lines()
+        yield from self._row_lines()
 
     def __reduce__(self) -> tuple[Any, ...]:
         return ObservedTrace, (self.recipe, self._rows)

@@ -252,7 +252,7 @@ class SavedTrace(ReadOnlyTrace):
         """The hash that the file states."""
         return shown(self.recipe["hash"])
 
-    def _file_lines(self) -> Iterator[str]:
+    def _header_and_rows(self) -> Iterator[str]:
         # Keep the file's own header and rows, so that the copy does not claim to come from this
         # version, and still replays wherever the original does.
         yield json.dumps(self.recipe, ensure_ascii=False, allow_nan=False)

@@ -79,7 +79,7 @@ def rows(trace: Trace) -> pd.DataFrame:
     require("pandas")
     import pandas as pd
 
-    c, row_kinds = trace.columns, trace.row_kinds
+    c, row_kinds = trace._columns, trace._row_kinds
     kinds = c["kind"]
     labels = pd.Series([None, *trace.labels], dtype=_node_type(trace))
 
@@ -99,7 +99,7 @@ def rows(trace: Trace) -> pd.DataFrame:
     # Find each row's note id, such as "grants_vote". The id depends only on the code in the
     # column `text`, so decode just one row per code.
     examples = {code: row for row, code in enumerate(c["text"].tolist())}
-    ids = {code: trace.row(row).get("note", "") for code, row in examples.items()}
+    ids = {code: trace[row].get("note", "") for code, row in examples.items()}
     columns = {
         "step": np.array(c["step"]),
         "time_ms": c["time_ns"] / 1e6,
@@ -108,12 +108,12 @@ def rows(trace: Trace) -> pd.DataFrame:
         "peer": nodes("peer"),
         "message": np.array(c["message"]),
         "message_kind": names(c["message_kind"], trace.message_kinds),
-        "timer": names(c["timer"], trace.timers),
+        "timer": names(c["timer"], trace._timers),
         # Drop reason 0 means "no reason". Subtracting 1 turns it into -1, which pandas treats as a
         # missing value.
         "reason": names(np.maximum(detail("drop") - 1, -1), _core.drop_reasons[1:]),
         "action": names(detail("action"), _core.action_kinds),
-        "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), trace.roles),
+        "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), trace._roles),
         "leader": nodes("leader"),
         "epoch": np.array(c["epoch"]),
         "sent_ms": np.where(arrives, other, np.nan),
@@ -140,7 +140,7 @@ def messages(trace: Trace, kind: str | None) -> pd.DataFrame:
     if kind is not None and kind not in trace.message_kinds:
         raise no_such("kind", kind, trace.message_kinds)
     found = timeline.messages(trace, None if kind is None else [kind])
-    fields = [trace.message(message.row) or {} for message in found]
+    fields = [trace._message(message.row) or {} for message in found]
     declared = trace._about["messages"].get(kind, ())
     names = list(dict.fromkeys([*declared, *(name for each in fields for name in each)]))
     types = dict(_MESSAGE_COLUMNS)
@@ -199,14 +199,14 @@ def _own_rows(trace: Trace, *kinds: str, messages: Sequence[str] = ()) -> Iterat
 
     Messages that an action has forged or duplicated are left out, because no node decided on them.
     """
-    c, code = trace.columns, trace.row_kinds.index
+    c, code = trace._columns, trace._row_kinds.index
     forging = [_core.action_kinds.index(name) for name in ("send", "duplicate")]
     forged = c["step"][(c["kind"] == code("action")) & np.isin(c["detail"], forging)]
     sent = [place for place, name in enumerate(trace.message_kinds) if name in messages]
     wanted = (c["kind"] == code("send")) & np.isin(c["message_kind"], sent)
     wanted &= ~np.isin(c["step"], forged)
     wanted |= np.isin(c["kind"], [code(kind) for kind in kinds])
-    return map(trace.row, np.flatnonzero(wanted & (c["node"] <= trace.nodes)).tolist())
+    return map(trace._row, np.flatnonzero(wanted & (c["node"] <= trace.nodes)).tolist())
 
 
 def _raft_votes(trace: Trace) -> Iterator[_Vote]:
@@ -265,12 +265,12 @@ def leaders(trace: Trace) -> pd.DataFrame:
         "ended": "str",
         "reason": "str",
     }
-    reigns, c = timeline.reigns(trace), trace.columns
+    reigns, c = timeline.reigns(trace), trace._columns
     notes = collections.defaultdict(list)
     ends = [reign.end_step for reign in reigns if reign.ended]
-    wanted = (c["kind"] == trace.row_kinds.index("note")) & np.isin(c["step"], ends)
+    wanted = (c["kind"] == trace._row_kinds.index("note")) & np.isin(c["step"], ends)
     for row in np.flatnonzero(wanted).tolist():
-        notes[int(c["step"][row]), int(c["node"][row])].append(trace.text(row))
+        notes[int(c["step"][row]), int(c["node"][row])].append(trace._text(row))
     lines = [
         (
             trace.labels[r.node - 1],

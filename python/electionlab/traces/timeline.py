@@ -1,7 +1,7 @@
 """Extracts the data for plots and tables from a trace: roles, cut links and messages over time.
 
 Everything is computed from the trace's rows; times are milliseconds of simulated time. Nodes are
-the engine's ids, as in ``trace.columns``, so ``trace.labels[node - 1]`` is a node's label.
+the engine's ids, as in ``trace._columns``, so ``trace.labels[node - 1]`` is a node's label.
 """
 
 from __future__ import annotations
@@ -100,8 +100,8 @@ def actor_names(trace: Trace) -> list[str]:
 
 
 def _rows_of_kinds(trace: Trace, *kinds: str) -> npt.NDArray[np.int64]:
-    numbers = [trace.row_kinds.index(kind) for kind in kinds]
-    return np.flatnonzero(np.isin(trace.columns["kind"], numbers))
+    numbers = [trace._row_kinds.index(kind) for kind in kinds]
+    return np.flatnonzero(np.isin(trace._columns["kind"], numbers))
 
 
 def role_spans(trace: Trace) -> list[RoleSpan]:
@@ -109,7 +109,7 @@ def role_spans(trace: Trace) -> list[RoleSpan]:
 
     A node that has not started yet has the role "down".
     """
-    c, roles = trace.columns, trace.roles
+    c, roles = trace._columns, trace._roles
     now = dict.fromkeys(range(1, trace.actors + 1), ("down", 0.0))
     spans = []
     for row in _rows_of_kinds(trace, "view").tolist():
@@ -144,7 +144,7 @@ class Reign:
 
 def reigns(trace: Trace) -> list[Reign]:
     """Returns the reigns of a run in the order in which they begin."""
-    c, roles = trace.columns, trace.roles
+    c, roles = trace._columns, trace._roles
     endings = {"down": "crashed", "paused": "paused", "leader": f"new {trace.epoch_word}"}
     found: list[Reign] = []
     acting: dict[int, Reign] = {}
@@ -166,10 +166,10 @@ def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
 
     Neither a crash nor the epoch 0 counts as a change, because 0 means that none is known.
     """
-    c = trace.columns
+    c = trace._columns
     known: dict[int, int] = {}
     changes = []
-    down = trace.roles.index("down")
+    down = trace._roles.index("down")
     for row in _rows_of_kinds(trace, "view").tolist():
         node, epoch = int(c["node"][row]), int(c["epoch"][row])
         if c["role"][row] != down and epoch != 0 and known.get(node, 0) != epoch:
@@ -180,20 +180,20 @@ def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
 
 def marks(trace: Trace) -> list[Mark]:
     """Returns all crashes, restarts, pauses, new leaderships and invariant violations."""
-    c, roles = trace.columns, trace.roles
+    c, roles = trace._columns, trace._roles
     restart = _core.action_kinds.index("restart")
     lost_disks = {
         int(c["step"][row])
         for row in _rows_of_kinds(trace, "action").tolist()
-        if c["detail"][row] == restart and (done := trace.action(row)) and done.get("lose_disk")
+        if c["detail"][row] == restart and (done := trace._action(row)) and done.get("lose_disk")
     }
-    kinds = trace.row_kinds
+    kinds = trace._row_kinds
     role_of: dict[int, str] = {}
     found = []
     for row in _rows_of_kinds(trace, "view", "leader", "violation").tolist():
         node, at, kind = int(c["node"][row]), c["time_ns"][row] / 1e6, kinds[c["kind"][row]]
         if kind != "view":
-            invariant = trace.row(row).get("invariant", "") if kind == "violation" else ""
+            invariant = trace[row].get("invariant", "") if kind == "violation" else ""
             found.append(Mark(node, kind, at, invariant))
             continue
         role, before = roles[c["role"][row]], role_of.get(node)
@@ -267,10 +267,10 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
             cut = _links_cut_by(action, cut, ids)
     changes: list[tuple[float, CutLinks]] = [(0.0, cut)]
     for row in _rows_of_kinds(trace, "action").tolist():
-        done = trace.action(row)
+        done = trace._action(row)
         if done is not None and done["action"] in cutting:
             cut = _links_cut_by(done, cut, ids)
-            changes.append((trace.columns["time_ns"][row] / 1e6, cut))
+            changes.append((trace._columns["time_ns"][row] / 1e6, cut))
     ends = [at for at, _ in changes[1:]] + [trace.end_ms]
     spans: list[CutSpan] = []
     for (at, links), end in zip(changes, ends, strict=True):
@@ -415,7 +415,7 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     A message that is lost at the moment it is sent has no arrival time. To make it drawable, this
     function gives it the median transit time of the delivered messages.
     """
-    c, names = trace.columns, trace.row_kinds
+    c, names = trace._columns, trace._row_kinds
     rows = _rows_of_kinds(trace, "send", "deliver", "drop", "wait")
     rows = rows[c["message"][rows] >= 0]
     picked = [
@@ -487,7 +487,7 @@ class Message(NamedTuple):
 
 def messages(trace: Trace, kinds: Iterable[str] | None = None) -> list[Message]:
     """Returns the messages of some kinds, or of all kinds, in order of sending."""
-    c, names, wanted = trace.columns, trace.message_kinds, chosen_kinds(trace, kinds)
+    c, names, wanted = trace._columns, trace.message_kinds, chosen_kinds(trace, kinds)
     copies = collections.defaultdict(list)
     for flight in flights(trace):
         copies[flight.message].append(flight)
@@ -515,10 +515,10 @@ def _message_outcome(copies: Sequence[Flight]) -> tuple[float, str, str | None, 
 
 def message_labels(trace: Trace, shown: Iterable[Flight]) -> dict[int, MessageLabel]:
     """Returns the label of each of these messages, by its number."""
-    numbers, first_rows = np.unique(trace.columns["message"], return_index=True)
+    numbers, first_rows = np.unique(trace._columns["message"], return_index=True)
     wanted = np.isin(numbers, [flight.message for flight in shown])
     rows = zip(numbers[wanted].tolist(), first_rows[wanted].tolist(), strict=True)
-    return {number: label for number, row in rows if (label := trace.message_label(row))}
+    return {number: label for number, row in rows if (label := trace._message_label(row))}
 
 
 #: A tuple that describes a lost message: (send record, loss time, reason, arrival time, scheduled
@@ -574,14 +574,14 @@ class StaleWrite(NamedTuple):
 
 def stale_writes(trace: Trace) -> list[StaleWrite]:
     """Returns the stale writes that the resource of a workload has answered, in that order."""
-    c, names = trace.columns, trace.message_kinds
+    c, names = trace._columns, trace.message_kinds
     if not {"TakeOverReply", "WriteReply"} <= set(names):
         return []
     rows = _rows_of_kinds(trace, "send", "deliver")
     newest, arrived, found = 0, {}, []
     done_by: dict[int, int] = {}
     for row in rows[c["node"][rows] > trace.nodes].tolist():
-        kind, fields = names[c["message_kind"][row]], trace.message(row) or {}
+        kind, fields = names[c["message_kind"][row]], trace._message(row) or {}
         peer, node, number = (int(c[name][row]) for name in ("peer", "node", "message"))
         if kind == "TakeOverReply":
             newest = max(newest, fields["takeover"])

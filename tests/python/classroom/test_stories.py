@@ -165,8 +165,9 @@ def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
     assert at(story, "Node 3 adds").node(3).role == "candidate"
     assert in_flight(at(story, "Node 3 adds"), "Election", "3", "4")[0]["visited"] == [2, 3]
     assert in_flight(at(story, "Node 5 does not answer"), "Election", "4", "1")
-    rows = map(story.trace.row, range(len(story.trace)))
-    assert {r["fields"]["visited"][0] for r in rows if r.get("message_kind") == "Election"} == {2}
+    assert {
+        r["fields"]["visited"][0] for r in story.trace if r.get("message_kind") == "Election"
+    } == {2}
     assert in_flight(at(story, "Node 1 adds"), "Election", "1", "2")[0]["visited"] == [2, 3, 4, 1]
     assert at(story, "The list is back").node(2).leader == 4
     story = story_named("partition")

@@ -50,8 +50,7 @@ def test_a_note_survives_a_step_of_another_cluster(resource):
 
     cluster = el.Cluster(Outer(nodes=1), seed=1, resource=resource)
     cluster.run(until=1)
-    rows = map(cluster.trace.row, range(len(cluster.trace)))
-    assert [row["text"] for row in rows if row["kind"] == "note"] == ["o" * 90, "p" * 90]
+    assert [row["text"] for row in cluster.trace if row["kind"] == "note"] == ["o" * 90, "p" * 90]
 
 
 # --- cycles of references -------------------------------------------------------------------------

@@ -423,7 +423,7 @@ def test_unrepaired_random_crashes_stop_when_only_keep_up_nodes_are_left() -> No
     counts = cluster.fault_report["actions"]["crash"]
     assert counts["asked"] > 20
     assert rows(cluster.trace, kind="action", note="skipped_too_few_up")
-    steps = cluster.trace.columns["step"]
+    steps = cluster.trace._columns["step"]
     assert len(set(steps.tolist())) == cluster.event_count  # every event has a row
 
 

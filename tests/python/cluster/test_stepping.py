@@ -113,7 +113,7 @@ def test_rows_record_actions_as_replayable_data() -> None:
     cluster.send("VoteRequest", others[0], others[1], term=9)
     cluster.deliver("VoteRequest", others[0])
     trace = cluster.trace
-    done = [trace.action(row) for row in range(len(trace))]
+    done = [trace._action(row) for row in range(len(trace))]
     shown = [repr(action) for action in done if action is not None]
     assert shown[0] == f"partition([{leader}], {others})"
     assert shown[1] == f"send('VoteRequest', {others[0]}, {others[1]}, term=9)"

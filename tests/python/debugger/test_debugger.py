@@ -101,7 +101,7 @@ def test_two_branches_are_compared_from_where_they_diverge() -> None:
     assert since["here"]["rows"][0]["action"] == "cut"
     there = s.branches[0].trace
     assert [row["line"] for row in since["there"]["rows"]] == [
-        there.line(i) for i in range(len(there)) if there.row(i)["step"] > parted
+        there._line(i) for i in range(len(there)) if there[i]["step"] > parted
     ]
     assert since["there"]["more"] == 0
 
@@ -159,7 +159,7 @@ def test_advance_replays_recorded_events_before_it_simulates_new_ones() -> None:
     assert s.cluster.trace.hash == recorded.hash
     ask(s, "advance", to_ms=600)
     assert s.cluster.now == 600
-    assert s.cluster.event_count > recorded.columns["step"][-1]
+    assert s.cluster.event_count > recorded._columns["step"][-1]
 
 
 def test_the_animation_preview_matches_the_run_and_changes_nothing() -> None:
@@ -356,7 +356,7 @@ def test_the_html_export_contains_every_state_and_the_trace(protocol: Any, tmp_p
         assert [n["role"] for n in state["nodes"].values()] == [
             n.role for n in cluster.nodes.values()
         ]
-    assert lines[2 + rows + events : -1] == list(trace.file_lines())[:-1]
+    assert lines[2 + rows + events : -1] == list(trace._file_lines())[:-1]
 
 
 @pytest.mark.parametrize("text", HOSTILE)

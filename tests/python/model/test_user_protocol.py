@@ -33,7 +33,7 @@ COMPARED = ("step", "time_ns", "kind", "node", "peer", "message", "message_kind"
 
 def comparable_rows(trace: el.Trace) -> list[dict[str, Any]]:
     """The rows without notes and invariants, in which a Python port differs from the original."""
-    found = (trace.row(i) for i in range(len(trace)))
+    found = (trace[i] for i in range(len(trace)))
     return [
         {k: row[k] for k in COMPARED if k in row}
         for row in found
@@ -618,7 +618,7 @@ def test_a_handlers_exception_propagates_and_the_cluster_keeps_its_state(drive: 
         assert cluster._last_event == last
     elif drive == "at":
         twin.at(twin.now + 0.001, el.actions.fire(2, "tick"))
-    assert len(cluster.trace.columns["step"]) == len(cluster.trace)
+    assert len(cluster.trace._columns["step"]) == len(cluster.trace)
     twin.run(max_events=cluster.event_count - twin.event_count)
     if twin.now < cluster.now:
         twin.run(cluster.now, max_events=0)

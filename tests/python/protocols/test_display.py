@@ -24,7 +24,7 @@ def cluster_of(name: str, nodes: Any = 3, **settings: Any) -> el.Cluster:
 
 def sent(cluster: el.Cluster) -> list[Any]:
     trace = cluster.trace
-    return [trace.message_label(i) for i, row in enumerate(trace) if row.kind == "send"]
+    return [trace._message_label(i) for i, row in enumerate(trace) if row.kind == "send"]
 
 
 def snapshot(cluster: el.Cluster) -> Any:
@@ -135,8 +135,8 @@ def test_a_trace_that_cannot_be_replayed_has_the_same_labels(tmp_path: Path) -> 
     cluster.run_for(100)
     cluster.trace.save(tmp_path / "run.jsonl")
     saved = SavedTrace(read_trace_file(tmp_path / "run.jsonl"), "it is a test")
-    labels = [cluster.trace.message_label(row) for row in range(len(saved))]
-    assert [saved.message_label(row) for row in range(len(saved))] == labels
+    labels = [cluster.trace._message_label(row) for row in range(len(saved))]
+    assert [saved._message_label(row) for row in range(len(saved))] == labels
     lines = [json.loads(line) for line in saved_run(saved, None).recording.splitlines()]
     assert [row.get("label") for row in lines[1 : len(saved) + 1]] == [
         label and label.text for label in labels
@@ -200,4 +200,4 @@ def test_the_reply_to_a_stale_write_does_not_look_like_success() -> None:
     assert cluster.resource["stale"]
     trace = cluster.trace
     replies = [i for i, row in enumerate(trace) if row.message_kind == "WriteReply"]
-    assert {trace.message_label(i).sign for i in replies} == {"ack"}
+    assert {trace._message_label(i).sign for i in replies} == {"ack"}

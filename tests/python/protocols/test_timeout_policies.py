@@ -49,7 +49,7 @@ def eventful(protocol: Any, **settings: Any) -> el.Cluster:
 
 
 def rows(cluster: el.Cluster) -> list[str]:
-    return list(cluster.trace.row_lines(0))
+    return list(cluster.trace._row_lines(0))
 
 
 # --- as data --------------------------------------------------------------------------------------
@@ -198,7 +198,7 @@ def test_a_policy_works_with_a_workload_and_in_a_large_cluster() -> None:
     settings = {"resource": el.Resource()}
     trace = eventful(el.Raft(5, timeout_policy=Fixed((200, 250))), **settings).trace
     same = eventful(el.Raft(5, election_timeout_ms=(200, 250)), **settings)
-    assert list(trace.row_lines(0)) == rows(same)
+    assert list(trace._row_lines(0)) == rows(same)
     large = el.Cluster(el.Raft(70, timeout_policy=Fixed((500, 900))), seed=1)
     assert large.run_until_leader()
     assert large.now > 500
@@ -325,8 +325,8 @@ def test_a_policy_can_return_all_that_the_option_accepts(result: Any) -> None:
 
 def test_a_policy_can_return_a_distribution() -> None:
     heavy = el.delays.pareto(9, 2, min_ms=160)
-    as_data = eventful(el.Raft(3, election_timeout_ms=heavy)).trace.columns
-    returned = eventful(el.Raft(3, timeout_policy=Fixed(heavy))).trace.columns
+    as_data = eventful(el.Raft(3, election_timeout_ms=heavy)).trace._columns
+    returned = eventful(el.Raft(3, timeout_policy=Fixed(heavy))).trace._columns
     assert (returned["kind"] == as_data["kind"]).all()
     # The option draws from a table, which is exact to a millionth.
     assert returned["time_ns"] == pytest.approx(as_data["time_ns"], rel=1e-6)

@@ -120,7 +120,7 @@ def test_the_counts_match_the_trace() -> None:
         cluster = schedule.cluster(2, record=True)
         assert schedule.play(cluster) == reused
         trace = cluster.trace
-        rows = (trace.columns["kind"] == trace.row_kinds.index("action")).nonzero()[0]
-        times = [(trace.action(row) or {}).get("processing_ms") for row in rows.tolist()]
+        rows = (trace._columns["kind"] == trace._row_kinds.index("action")).nonzero()[0]
+        times = [(trace._action(row) or {}).get("processing_ms") for row in rows.tolist()]
         slow = sum(time not in (None, zero) for time in times)
         assert reused.faults["slow nodes"] == slow

@@ -55,7 +55,7 @@ def test_trace_notes_returns_the_notes_of_an_event() -> None:
     assert grants.node_fields == ("candidate",)
     assert grants.text in str(trace)
     assert trace.notes(event.step) == trace.notes()[-2:] == [adopts, grants]
-    assert trace.note(0) is None
+    assert trace._note(0) is None
     with pytest.raises(ValueError, match=f"event={event.step + 1}: must be"):
         trace.notes(event.step + 1)
 
@@ -117,7 +117,7 @@ results = {}
 for path in sorted(pathlib.Path(sys.argv[2]).glob("*.jsonl")):
     cluster = el.Cluster.load(path)
     trace = cluster.trace
-    result = results[path.stem] = {"hash": trace.hash, "file": list(trace.file_lines())}
+    result = results[path.stem] = {"hash": trace.hash, "file": list(trace._file_lines())}
     result["sentences"] = [note.text for note in trace.notes()]
     if path.stem in el.classroom.tasks:
         result["passed"] = el.classroom.tasks[path.stem].judge(cluster).passed

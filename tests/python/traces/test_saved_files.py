@@ -48,7 +48,7 @@ def split(nodes: Any = 3) -> el.Cluster:
 
 def saved(trace: el.Trace, path: Path, *changes: Change) -> Path:
     """Saves a trace with a changed header and a valid checksum, as another version might."""
-    first, *rows, _ = trace.file_lines()
+    first, *rows, _ = trace._file_lines()
     header = json.loads(first)
     for change in changes:
         change(header)
@@ -279,7 +279,7 @@ def test_a_trace_is_not_saved_under_the_name_of_another_format(
 def test_a_name_that_ends_in_gz_gives_a_compressed_trace(tmp_path: Path) -> None:
     trace, path = split().trace, tmp_path / "run.jsonl.gz"
     trace.save(path)
-    assert gzip.decompress(path.read_bytes()).decode().splitlines() == list(trace.file_lines())
+    assert gzip.decompress(path.read_bytes()).decode().splitlines() == list(trace._file_lines())
     assert el.Trace.load(path).hash == trace.hash
 
 

@@ -269,7 +269,7 @@ def test_tables_show_labels_and_no_node_is_missing(nodes: Any) -> None:
 
 def test_a_trace_is_a_sequence_of_rows() -> None:
     trace = failover(el.Raft(3)).trace
-    rows = [trace.row(i) for i in range(len(trace))]
+    rows = [trace[i] for i in range(len(trace))]
     assert list(trace) == trace[:] == rows
     assert (trace[-1], trace[5:1:-2], next(reversed(trace))) == (rows[-1], rows[5:1:-2], rows[-1])
     assert collections.Counter(row.kind for row in trace)["leader"] == 2

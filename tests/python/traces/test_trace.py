@@ -172,15 +172,15 @@ def test_a_file_with_labels_follows_the_schema() -> None:
     cluster.run_until_leader()
     cluster.crash("leader")
     validator = jsonschema.Draft202012Validator(SCHEMA)
-    for line in cluster.trace.file_lines():
+    for line in cluster.trace._file_lines():
         validator.validate(json.loads(line))
 
 
 def test_the_schema_uses_the_engines_names() -> None:
     trace = el.Cluster(el.Raft(1), seed=1).trace
     row = SCHEMA["$defs"]["row"]["properties"]
-    assert row["kind"]["enum"] == trace.row_kinds
-    assert row["role"]["enum"] == trace.roles
+    assert row["kind"]["enum"] == trace._row_kinds
+    assert row["role"]["enum"] == trace._roles
     frame = trace.to_frame()
     assert row["reason"]["enum"] == list(frame["reason"].cat.categories)
     assert SCHEMA["$defs"]["action_kind"]["enum"] == list(frame["action"].cat.categories)
@@ -193,9 +193,9 @@ def test_an_empty_run_can_be_saved(tmp_path: Path) -> None:
     assert whole_state(loaded) == whole_state(cluster)
     assert len(loaded.trace) == 0
     assert str(loaded.trace) == ""
-    assert list(loaded.trace.columns["step"]) == []
+    assert list(loaded.trace._columns["step"]) == []
     with pytest.raises(IndexError):
-        loaded.trace.row(0)
+        loaded.trace[0]
 
 
 @pytest.mark.parametrize(
@@ -541,7 +541,7 @@ def test_random_values_anywhere_in_the_header_never_crash(tmp_path: Path) -> Non
 
 def test_columns_are_views_of_one_buffer() -> None:
     trace = busy_cluster().trace
-    first, second = trace.columns, trace.columns
+    first, second = trace._columns, trace._columns
     for name, column in first.items():
         assert column.shape == (len(trace),)
         assert column.base is not None
@@ -575,7 +575,7 @@ def test_columns_are_views_of_one_buffer() -> None:
 
 def test_taking_a_trace_copies_no_rows() -> None:
     cluster = busy_cluster()
-    assert np.shares_memory(cluster.trace.columns["step"], cluster.trace.columns["step"])
+    assert np.shares_memory(cluster.trace._columns["step"], cluster.trace._columns["step"])
 
 
 @pytest.mark.slow
@@ -585,7 +585,7 @@ def test_views_do_not_change_when_the_cluster_does() -> None:
     rng = random.Random(0)
 
     def keep(trace: el.Trace) -> None:
-        columns = trace.columns
+        columns = trace._columns
         values = {name: column.copy() for name, column in columns.items()}
         kept.append((trace, columns, values, trace.hash, list(trace.lines())))
 
@@ -644,7 +644,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
         assert frame[name].dtype == np.float64
     assert len(frame) == len(trace)
     for index in range(len(trace)):
-        row, line = trace.row(index), frame.iloc[index]
+        row, line = trace[index], frame.iloc[index]
         assert line["step"] == row["step"]
         assert line["time_ms"] == pytest.approx(row["time_ns"] / 1e6)
         for name in ("kind", "message_kind", "timer", "reason", "action", "role"):
@@ -661,7 +661,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
     assert arrivals["due_ms"].isna().all()
     assert (sends["due_ms"].dropna() >= sends["time_ms"][sends["due_ms"].notna()]).all()
     frame.loc[0, "node"] = 77  # the frame is a copy
-    assert trace.columns["node"][0] != 77
+    assert trace._columns["node"][0] != 77
 
 
 def test_trace_rows_name_their_action_node_role_and_message_kind() -> None:
@@ -675,22 +675,22 @@ def test_trace_rows_name_their_action_node_role_and_message_kind() -> None:
     assert trace.end_ms == cluster.now
     assert trace.message_kinds[:4] == ["VoteRequest", "VoteReply", "Heartbeat", "HeartbeatReply"]
     assert trace.message_kinds == [kind["name"] for kind in el.Raft.about["messages"]]
-    assert trace.timers == ["election", "heartbeat", "retry", "transfer"]
+    assert trace._timers == ["election", "heartbeat", "retry", "transfer"]
     [crash] = rows(trace, kind="action")
     assert (crash["action"], crash["node"], crash["role"]) == ("crash", leader, "leader")
     wins = rows(trace, kind="leader")
     assert [row["epoch"] for row in wins] == [1, 2]
     request = rows(trace, kind="send", message_kind="VoteRequest")[0]
     assert request["fields"] == {"term": 1, "last_log": {"term": 0, "index": 0}}
-    at = next(i for i in range(len(trace)) if trace.row(i) == request)
-    assert trace.message(at) == request["fields"]
-    assert trace.message(0) is None
-    assert trace.row(-1)["step"] == cluster.event_count
+    at = next(i for i in range(len(trace)) if trace[i] == request)
+    assert trace._message(at) == request["fields"]
+    assert trace._message(0) is None
+    assert trace[-1]["step"] == cluster.event_count
     for index in (len(trace), -len(trace) - 1):
         with pytest.raises(IndexError, match=f"row {index} of a trace"):
-            trace.row(index)
+            trace[index]
         with pytest.raises(IndexError):
-            trace.message(index)
+            trace._message(index)
     vote = rows(trace, note="grants_vote")[-1]
     assert vote["fields"] == {"candidate": cluster.leader, "term": 2}
     assert f"node {vote['node']} {vote['text']}" in str(trace)

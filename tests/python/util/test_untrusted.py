@@ -172,7 +172,7 @@ def _with_checksum(header: dict[str, Any], rows: str) -> bytes:
 
 def _header(cluster: el.Cluster, rows: int) -> dict[str, Any]:
     known = {"format": "electionlab-trace", "version": 1, "engine": "x", "hash": "", "rows": rows}
-    return {**json.loads(next(cluster.trace.file_lines())), **known}
+    return {**json.loads(next(cluster.trace._file_lines())), **known}
 
 
 _PEAK = """
@@ -197,7 +197,7 @@ def test_a_small_file_that_describes_a_huge_run_is_refused_in_little_memory(tmp_
     flood = _header(small, 13_000)  # all start, then 3000 nodes ask all others for votes
     flood["protocol"]["nodes"] = 10_000
     flood["events"], flood["end_ns"] = 13_000, 150_000_000
-    billion = json.loads(next(Recorder("etcd", 3, {}).trace(100).file_lines()))
+    billion = json.loads(next(Recorder("etcd", 3, {}).trace(100)._file_lines()))
     billion["protocol"]["nodes"] = 10**9
     for data, said in (
         (_with_checksum(flood, "{}\n" * 13_000), "does not match the replay"),
@@ -278,7 +278,7 @@ def _observed(change: Callable[[dict[str, Any], list[dict[str, Any]]], object]) 
     recorder = Recorder("etcd", 3, {"server": "etcd"})
     recorder.view(0, 1, "leader", 1, 2)
     recorder.add(5, "action", node=1, action="crash")
-    lines = [json.loads(line) for line in recorder.trace(100).file_lines()][:-1]
+    lines = [json.loads(line) for line in recorder.trace(100)._file_lines()][:-1]
     change(lines[0], lines[1:])
     return _with_checksum(lines[0], "".join(json.dumps(row) + "\n" for row in lines[1:]))
 

@@ -472,7 +472,7 @@ def _count_stale_overwrites(cluster: Cluster) -> tuple[int, float]:
     Returns the number of such writes, and the total time in ms for which their values were stored.
     """
     trace = cluster.trace
-    columns, kinds, names = trace.columns, trace.row_kinds, trace.message_kinds
+    columns, kinds, names = trace._columns, trace._row_kinds, trace.message_kinds
     write, reply = names.index("Write"), names.index("WriteReply")
     offered = stored = highest = times = 0
     since, older_ms = 0.0, 0.0
@@ -480,7 +480,7 @@ def _count_stale_overwrites(cluster: Cluster) -> tuple[int, float]:
         if columns["node"][row] != len(cluster.labels):
             continue
         kind, message = kinds[columns["kind"][row]], columns["message_kind"][row]
-        fields = trace.message(row) or {}
+        fields = trace._message(row) or {}
         if kind == "deliver" and message == write:
             offered = fields["token"]
         elif kind == "send" and message == reply and fields["accepted"]:

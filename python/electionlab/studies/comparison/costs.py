@@ -183,14 +183,14 @@ def _count_sent(
     a service to the old leader are not counted.
     """
     trace = cluster.trace
-    columns = trace.columns
+    columns = trace._columns
     leader_id = trace.labels.index(leader) + 1  # the raw columns hold ids
     ends = [round(moment * 1e6) for moment in (begin_ms, end_ms)]
     first, last = np.searchsorted(columns["time_ns"], ends, side="right")
     kind, node, peer, message = (
         columns[name][first:last] for name in ("kind", "node", "peer", "message_kind")
     )
-    sent = (kind == trace.row_kinds.index("send")) & (node != leader_id)
+    sent = (kind == trace._row_kinds.index("send")) & (node != leader_id)
     sent &= (peer != leader_id) | (node <= cluster.protocol.nodes)
     names = trace.message_kinds
     return Counter(

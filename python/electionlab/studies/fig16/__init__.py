@@ -24,6 +24,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
 from electionlab.delays import DelayLike, exponential, hyperexponential
@@ -473,3 +474,18 @@ def _simulated_text(line: Mapping[Any, Any], statistic: str) -> str:
 
 def _format_ms(value: float) -> str:
     return "-" if math.isnan(value) else f"{value:,.1f}"
+
+
+__all__ = [
+    "CONSTANT",
+    "CONSTANT_WHOLE_MS",
+    "FITTED",
+    "Fig16",
+    "Model",
+    "Published",
+    "ks_distance",
+    "published",
+    "run",
+]
+
+public_module(__name__)

@@ -231,5 +231,5 @@ def _replay_moves(start: Cluster, moves: list[Move]) -> Cluster:
         return cluster
 
     trace = replay(None).trace
-    rows = map(trace.row, range(len(trace)))
+    rows = map(trace._row, range(len(trace)))
     return replay({row["message"] for row in rows if row["kind"] == "deliver"})

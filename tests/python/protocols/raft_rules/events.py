@@ -104,7 +104,7 @@ class Run:
     """
 
     def __init__(self, trace: el.Trace) -> None:
-        header, *rows, _checksum = map(json.loads, trace.file_lines())
+        header, *rows, _checksum = map(json.loads, trace._file_lines())
         self._read_header(header)
         self.events: list[Event] = []
         self.configurations: dict[tuple[int, int], Voters | None] = {}

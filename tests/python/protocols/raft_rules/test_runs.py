@@ -111,7 +111,7 @@ def broken_rule(trace: el.Trace) -> str | None:
 def assert_allowed(trace: el.Trace) -> None:
     assert first_violation(Run(trace)) is None
     # A violation with a note says that two nodes lead at once, which different terms may do.
-    rows = map(json.loads, trace.row_lines())
+    rows = map(json.loads, trace._row_lines())
     assert not [row for row in rows if row["kind"] == "violation" and "note" not in row]
 
 
