@@ -11,6 +11,7 @@
 
 #include "convert.h"
 #include "module.h"
+#include "python_protocol.h"
 
 namespace py = pybind11;
 
@@ -163,6 +164,14 @@ void bind_catalog(py::module_& m) {
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
         "The links between a protocol's members, as a dictionary: order, edges, directed.");
+    m.def(
+        "facts",
+        [](const py::object& protocol, NodeId nodes, const py::dict& options) {
+            const ChosenProtocol chosen = choose_protocol(protocol);
+            return to_python(chosen.entry.facts(from_python(options, "options"), nodes).to_value());
+        },
+        py::arg("protocol"), py::arg("nodes"), py::arg("options"),
+        "What a protocol declares about its behaviour. See electionlab.protocols.Protocol.facts.");
     // The Python package uses this limit to validate node ids. The limit also applies to the size
     // of a cluster whose protocol is written in Python.
     m.attr("max_nodes") = max_nodes;

@@ -46,11 +46,12 @@ py::tuple to_tuple(const MessageLabel& label) {
 }
 
 // The trace of a real system may name a protocol that the engine does not have.
-const Display* display_of(const std::string& protocol) {
+const Description& description_of(const std::string& protocol) {
+    static const Description unknown;
     try {
-        return find_protocol(protocol).describe().display;
+        return find_protocol(protocol).describe();
     } catch (const InvalidArgument&) {
-        return nullptr;
+        return unknown;
     }
 }
 
@@ -119,15 +120,15 @@ void bind_trace(py::module_& m) {
         [](const std::string& protocol, const std::string& kind, const py::object& fields,
            const py::object& receiver) {
             const Value message = from_python(fields, "fields");
-            return to_tuple(label_of(display_of(protocol), kind, {&message, NodeLabels()},
-                                     from_python(receiver, "receiver")));
+            return to_tuple(label_of(description_of(protocol).display, kind,
+                                     {&message, NodeLabels()}, from_python(receiver, "receiver")));
         },
         py::arg("protocol"), py::arg("kind"), py::arg("fields"), py::arg("receiver"),
         "The label and the sign of a message that the engine has not sent.");
     m.def(
         "epoch_text",
         [](const std::string& protocol, Epoch epoch, const py::list& labels) {
-            return epoch_text(display_of(protocol), epoch,
+            return epoch_text(description_of(protocol).about, epoch,
                               NodeLabels::from_all(from_python(labels, "labels")));
         },
         py::arg("protocol"), py::arg("epoch"), py::arg("labels"),

@@ -63,6 +63,18 @@ class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this
         return {ids[0].cast<decltype(Topology::order)>(), ids[1].cast<decltype(Topology::edges)>(),
                 ids[2].cast<bool>()};
     }
+    EL_SMALL Facts facts(const void* options, NodeId) const override {
+        const pybind11::tuple own = object_of(options).attr("_facts")();
+        const auto time = [&](std::size_t i) {
+            return duration_from_ms(own[i].cast<double>(), "");
+        };
+        return {.usual_leader = static_cast<UsualLeader>(own[0].cast<int>()),
+                .heartbeat_interval = time(1),
+                .time_scale = time(2),
+                .detection_timer = own[3].cast<std::string>(),
+                .resign_command = own[4].cast<std::string>(),
+                .success = own[5].cast<bool>() ? Success::value : Success::leader};
+    }
 
     std::shared_ptr<const void> read_options(const Value& given, NodeId) const override {
         const pybind11::object own =

@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -603,6 +603,10 @@ def epoch_text(protocol: str, epoch: typing.SupportsInt | typing.SupportsIndex, 
 def exchange_at_once(stdin: typing.SupportsInt | typing.SupportsIndex, stdout: typing.SupportsInt | typing.SupportsIndex, line: bytes) -> tuple[int, bytes]:
     """
     Sends a line and a newline to a program, unless earlier output is waiting. Returns the number of bytes sent, and the output that has come at once.
+    """
+def facts(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> typing.Any:
+    """
+    What a protocol declares about its behaviour. See electionlab.protocols.Protocol.facts.
     """
 def homework_goals() -> dict[str, typing.Any]:
     """

@@ -43,6 +43,7 @@ class CatalogEntry {
                                                            NodeId nodes) const;
     /// Returns the links between the members, in the form of `Topology::to_value`.
     [[nodiscard]] Value topology(const Value& options, NodeId nodes) const;
+    [[nodiscard]] Facts facts(const Value& options, NodeId nodes) const;
     /// Creates a cluster at time 0. If `config` has the entry "labels", all nodes in `options`, in
     /// `config` and in later actions are named by these labels.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,

@@ -270,6 +270,12 @@ Duration Distribution::draw_by_formula(std::uint64_t word) const {
     }
 }
 
+Duration Distribution::usual_highest() const {
+    // Some kinds map high words to long durations, and others map low words to them.
+    constexpr std::uint64_t percent = ~std::uint64_t{0} / 100;
+    return kind_ <= Kind::uniform ? highest() : std::max(draw(percent), draw(99 * percent));
+}
+
 Duration Distribution::highest() const {
     switch (kind_) {
         case Kind::constant:

@@ -79,6 +79,8 @@ class Distribution {
     [[nodiscard]] Duration lowest() const { return min_; }
     /// The largest duration that can be drawn, or `longest_duration` if the tail is unbounded.
     [[nodiscard]] Duration highest() const;
+    /// The upper end of a uniform range, and about the 99th percentile of any other distribution.
+    [[nodiscard]] Duration usual_highest() const;
     [[nodiscard]] Duration median() const { return draw(std::uint64_t{1} << 63); }
 
     /// Returns a dictionary such as {"kind": "uniform", "min_ms": 5.0, "max_ms": 10.0}.

@@ -46,6 +46,11 @@ constexpr Duration seconds(std::int64_t n) { return {n * 1'000'000'000}; }
 /// from overflowing.
 inline constexpr Duration longest_duration = seconds(1'000'000);
 
+/// Returns `span * count`, but at most `longest_duration`. Neither may be negative.
+constexpr Duration capped_product(Duration span, std::int64_t count) {
+    return count > 0 && span.ns > longest_duration.ns / count ? longest_duration : span * count;
+}
+
 /// A range of durations that includes both ends.
 struct DurationRange {
     Duration min;

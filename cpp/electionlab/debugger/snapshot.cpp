@@ -60,7 +60,7 @@ void add_label(Dict& to, const MessageLabel& label) {
 }
 
 std::string epoch_of(const Trace& trace, const TraceRow& row) {
-    return epoch_text(trace.description().display, row.epoch, trace.labels());
+    return epoch_text(trace.description().about, row.epoch, trace.labels());
 }
 
 // Does the work of `shown_of`. The caller has already fetched `fields`, which is `cluster.node`.
@@ -84,7 +84,8 @@ EL_SMALL Dict shown_with(const Cluster& cluster, NodeId node, const Value& field
     const Display* display = cluster.description().display;
     ShownNode shown{{&state, cluster.labels()}, (cluster.now() - cluster.clock(node)).to_ms()};
     add_values(display, shown);
-    return {{"epoch_text", epoch_text(display, cluster.view(node).epoch, cluster.labels())},
+    return {{"epoch_text",
+             epoch_text(cluster.description().about, cluster.view(node).epoch, cluster.labels())},
             {"values", std::move(shown.values)},
             {"votes", std::move(shown.votes)},
             {"voted_for", shown.voted_for}};

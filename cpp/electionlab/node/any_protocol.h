@@ -90,6 +90,7 @@ class AnyProtocol {
     [[nodiscard]] virtual std::vector<ActorKind> actors(const void* options,
                                                         NodeId members) const = 0;
     [[nodiscard]] virtual Topology topology(const void* options, NodeId members) const = 0;
+    [[nodiscard]] virtual Facts facts(const void* options, NodeId members) const = 0;
 
     /// Returns a variant of this protocol in which `policy` chooses the election timeouts. Throws
     /// `InvalidArgument` if the protocol is not Raft.
@@ -135,6 +136,10 @@ class AnyProtocol {
     virtual View on_command(void* state, const ContextBase&, const std::string& name,
                             const Value& fields, EffectBuffer&) const = 0;
     [[nodiscard]] virtual View view(const void* state, const ContextBase&) const = 0;
+    /// The value that a node knows to be chosen. It matters only with `Success::value`.
+    [[nodiscard]] virtual std::optional<Decision> decision(const void* /*state*/) const {
+        return std::nullopt;
+    }
 
     // --- messages and state changes that a user injects (the caller validates the values) ---
     /// Builds a message from `fields`. `kind` is the index of the message's type in

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "electionlab/core/inlining.h"
+#include "electionlab/node/protocol.h"
 
 namespace electionlab {
 
@@ -183,8 +184,8 @@ EL_SMALL void add_values(const Display* display, ShownNode& node) {
     }
 }
 
-EL_SMALL std::string epoch_text(const Display* display, Epoch epoch, const NodeLabels& labels) {
-    const Epoch base = display != nullptr ? display->ballot_base : 0;
+EL_SMALL std::string epoch_text(const About& about, Epoch epoch, const NodeLabels& labels) {
+    const Epoch base = about.ballot_base;
     if (base == 0 || epoch < base || epoch % base == 0) {
         return std::to_string(epoch);
     }

@@ -27,6 +27,8 @@
 
 namespace electionlab {
 
+struct About;
+
 /// What a message says, which decides its symbol and its colour.
 enum class Sign : std::uint8_t {
     beat,     ///< a routine message, such as a heartbeat
@@ -138,9 +140,6 @@ struct Display {
     std::vector<ValueRule> values{};
     /// Adds values for which a pattern is not enough. They follow those of `values`.
     std::function<void(ShownNode&)> compute{};
-    /// If this is not 0, an epoch encodes a ballot as `round * ballot_base + node`, and is shown as
-    /// "round.node".
-    Epoch ballot_base = 0;
 };
 
 /// Returns the label of a message for `receiver`. If `display` is null or has no rule for it, the
@@ -151,6 +150,6 @@ MessageLabel label_of(const Display* display, std::string_view kind, const Shown
 /// Adds the values that `display` declares to `node`.
 void add_values(const Display* display, ShownNode& node);
 /// Returns an epoch as a person reads it, such as "3", or "2.1" for a ballot.
-std::string epoch_text(const Display* display, Epoch epoch, const NodeLabels& labels);
+std::string epoch_text(const About& about, Epoch epoch, const NodeLabels& labels);
 
 }  // namespace electionlab

@@ -65,6 +65,16 @@ bool remove_fired_watches(std::vector<Watch>& watches, EventType type, std::stri
 
 }  // namespace
 
+Facts SessionOptions::facts() const {
+    const TimerSpec ping = ping_timer();
+    return {.usual_leader = UsualLeader::any,
+            .heartbeat_interval = {(ping.min + ping.max).ns / 2},
+            .time_scale = session_timeout,
+            .election_time = tick * 2 + connect_timeout.max,
+            .timers_drift = ping_interval.max.ns > 0,
+            .periods = {tick}};
+}
+
 void SessionOptions::validate() const {
     if (session_timeout.ns <= 0) {
         invalid("session_timeout_ms", show(session_timeout.to_ms()), "must be above 0");

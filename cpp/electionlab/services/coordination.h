@@ -40,6 +40,7 @@
 #include "electionlab/core/fields.h"
 #include "electionlab/core/shared_list.h"
 #include "electionlab/node/effects.h"
+#include "electionlab/node/facts.h"
 
 namespace electionlab::coordination {
 
@@ -289,6 +290,8 @@ struct SessionOptions {
     }
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate() const;
+    /// The facts of an election that rests on such sessions.
+    [[nodiscard]] Facts facts() const;
 
     /// Returns the number of ticks after which a silent session expires. It is the session timeout
     /// in ticks, rounded up, plus one. The extra tick is needed because the first tick may come

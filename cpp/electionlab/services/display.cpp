@@ -153,7 +153,6 @@ Display display_with_workload(const Display* election) {
     Display all;
     if (election != nullptr) {
         all.labels = election->labels;
-        all.ballot_base = election->ballot_base;
     }
     // The Kubernetes API server has a WriteReply too, whose answer is called `written`.
     static constexpr auto answer = [](const ShownField& m, const Value&) {

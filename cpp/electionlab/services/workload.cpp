@@ -333,6 +333,12 @@ class WithWorkload final : private Types, public AnyProtocol {
         return std::max(
             {election_.longest_option(of(options).election.get()), work.work_interval, work.work});
     }
+    Facts facts(const void* options, NodeId members) const override {
+        return election_.facts(of(options).election.get(), members);
+    }
+    std::optional<Decision> decision(const void* state) const override {
+        return election_.decision(disks.election(state));
+    }
     WriteRules write_rules(const void* options) const override {
         return election_.write_rules(of(options).election.get());
     }

@@ -117,6 +117,7 @@ class Cluster {
     [[nodiscard]] virtual const void* history_variable() const = 0;
     [[nodiscard]] virtual bool is_cut(NodeId from, NodeId to) const = 0;
     [[nodiscard]] virtual const Monitor& monitor() = 0;
+    [[nodiscard]] virtual const Facts& facts() const = 0;
     [[nodiscard]] virtual const Quorums& quorums() const = 0;
     /// The membership that the most recent leader uses, or the initial one. It is empty if the
     /// protocol has no membership changes.

@@ -264,7 +264,7 @@ std::string Trace::line(const TraceRow& row) const {
             what = "  " + who + " is now " + std::string(enum_name(row.role)) +
                    (row.epoch == 0 ? ""
                                    : ", " + std::string(description_->about.epoch_word) + " " +
-                                         epoch_text(description_->display, row.epoch, labels_)) +
+                                         epoch_text(description_->about, row.epoch, labels_)) +
                    (row.leader != no_node && row.role != Role::leader
                         ? ", follows " + labels_.text(row.leader)
                         : "");

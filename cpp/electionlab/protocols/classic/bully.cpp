@@ -33,6 +33,14 @@ About Bully::about() {
         .weaknesses = "two leaders in a partition; no epoch to use as a fencing token"};
 }
 
+EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
+    return {.usual_leader = UsualLeader::highest,
+            .heartbeat_interval = options.heartbeat_interval,
+            .time_scale = options.leader_timeout,
+            .election_time = options.answer_timeout + options.coordinator_timeout,
+            .detection_timer = "leader"};
+}
+
 View Bully::view(const State& s, const Context& ctx) {
     const Role role = s.memory.phase != Phase::idle ? Role::candidate
                       : s.memory.leader == ctx.self ? Role::leader

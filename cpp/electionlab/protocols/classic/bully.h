@@ -158,6 +158,7 @@ struct Bully {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = bully_display;
     static Voting voting(const Options& options) {
         return {options.minimum_nodes > 1 ? QuorumKind::custom : QuorumKind::none};

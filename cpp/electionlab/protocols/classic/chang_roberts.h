@@ -73,6 +73,7 @@ struct ChangRoberts {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options&, NodeId) { return {.usual_leader = UsualLeader::highest}; }
     static constexpr auto display = chang_roberts_display;
     static Topology topology(const Options& options, NodeId members) {
         return Topology::ring(options.clockwise(), members, /*directed=*/true);

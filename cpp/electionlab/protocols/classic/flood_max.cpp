@@ -182,6 +182,12 @@ About FloodMax::about() {
             .fails_over = false};
 }
 
+EL_SMALL Facts FloodMax::facts(const Options& options, NodeId nodes) {
+    return {.usual_leader = UsualLeader::highest,
+            .time_scale = options.round,
+            .election_time = capped_product(options.round, std::max(nodes, options.diameter))};
+}
+
 EL_SMALL Topology FloodMax::topology(const Options& options, NodeId members) {
     if (options.topology == GraphShape::complete) {
         return {.order = options.order};

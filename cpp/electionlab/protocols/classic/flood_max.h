@@ -144,6 +144,7 @@ struct FloodMax {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = flood_max_display;
     static Topology topology(const Options& options, NodeId members);
     static std::vector<Property<FloodMax>> properties();

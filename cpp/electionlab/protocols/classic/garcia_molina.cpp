@@ -27,6 +27,15 @@ About GarciaMolina::about() {
                 "fencing token"};
 }
 
+EL_SMALL Facts GarciaMolina::facts(const Options& options, NodeId nodes) {
+    return {.usual_leader = UsualLeader::highest,
+            .heartbeat_interval = options.check_interval,
+            .time_scale = options.coordinator_timeout,
+            .election_time = capped_product(options.answer_timeout, 2 * nodes),
+            .detection_timer = "timeout",
+            .timers_drift = true};
+}
+
 View GarciaMolina::view(const State& s, const Context& ctx) {
     const Memory& m = s.memory;
     if (m.status == Status::normal && m.coordinator == ctx.self) {

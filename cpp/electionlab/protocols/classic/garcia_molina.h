@@ -132,6 +132,7 @@ struct GarciaMolina {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = garcia_molina_display;
     static std::vector<Property<GarciaMolina>> properties();
 

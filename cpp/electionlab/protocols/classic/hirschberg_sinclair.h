@@ -93,6 +93,7 @@ struct HirschbergSinclair {
         return ring_view(ctx.self, s.memory.leader);
     }
     static About about();
+    static Facts facts(const Options&, NodeId) { return {.usual_leader = UsualLeader::highest}; }
     static constexpr auto display = hirschberg_sinclair_display;
     static Topology topology(const Options& options, NodeId members) {
         return Topology::ring(options.clockwise(), members, /*directed=*/false);

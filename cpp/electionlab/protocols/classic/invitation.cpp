@@ -48,6 +48,16 @@ About Invitation::about() {
         .epoch_word = "group"};
 }
 
+EL_SMALL Facts Invitation::facts(const Options& options, NodeId nodes) {
+    return {.usual_leader = UsualLeader::highest,
+            .heartbeat_interval = options.check_interval,
+            .time_scale = options.coordinator_timeout,
+            .election_time = capped_product(options.merge_delay, nodes) +
+                             options.invitation_timeout + options.answer_timeout,
+            .detection_timer = "timeout",
+            .timers_drift = true};
+}
+
 Epoch Invitation::epoch_of(const GroupNumber& group, NodeId members) {
     Epoch digits = 10;
     while (digits <= members) {

@@ -167,6 +167,7 @@ struct Invitation {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = invitation_display;
     static constexpr std::array<Invariant<Invitation>, 1> invariants();
     static std::vector<Property<Invitation>> properties();

@@ -127,6 +127,7 @@ struct ItaiRodeh {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options&, NodeId) { return {.usual_leader = UsualLeader::any}; }
     static constexpr auto display = itai_rodeh_display;
     static Topology topology(const Options& options, NodeId members) {
         return Topology::ring(options.clockwise(), members, /*directed=*/true);

@@ -44,6 +44,15 @@ About Ring::about() {
             .weaknesses = "two leaders in a partition; no epoch to use as a fencing token"};
 }
 
+EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {
+    return {.usual_leader = UsualLeader::highest,
+            .heartbeat_interval = options.heartbeat_interval,
+            .time_scale = options.leader_timeout,
+            .election_time =
+                std::max(options.round_timeout, capped_product(options.ack_timeout, 2 * nodes)),
+            .detection_timer = "leader"};
+}
+
 Value Ring::Unacknowledged::to_value() const {
     return Value::Dict{{"message", leader == no_node ? "Election" : "Coordinator"},
                        {"leader", leader},

@@ -163,6 +163,7 @@ struct Ring {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = ring_display;
     /// Elections travel clockwise. Acknowledgements, heartbeats and messages that skip a dead node
     /// leave the ring, but the ring is still what a picture should show.

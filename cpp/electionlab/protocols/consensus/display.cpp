@@ -6,8 +6,6 @@
 namespace electionlab {
 namespace {
 
-constexpr Epoch ballot_base = Ballot{.round = 1}.epoch();
-
 std::string ballot_text(const ShownField& ballot) {
     return ballot["round"] ? ballot.format("{round}.{node}") : "–";
 }
@@ -88,8 +86,7 @@ const Display& paxos_display() {
                     "Accepted {proposal.ballot.round}.{proposal.ballot.node}: {proposal.value}"},
                    {"Nack", no, "Nack {promised.round}.{promised.node}"},
                    {"Chosen", lead, "Chosen: {proposal.value}"}},
-        .compute = paxos_values,
-        .ballot_base = ballot_base};
+        .compute = paxos_values};
     return display;
 }
 
@@ -103,8 +100,7 @@ const Display& multi_paxos_display() {
                    {"Heartbeat", beat, "heartbeat"},
                    {"Missing", ask, "has only {held}"},
                    {"Nack", no, "Nack {promised.round}.{promised.node}"}},
-        .compute = multi_paxos_values,
-        .ballot_base = ballot_base};
+        .compute = multi_paxos_values};
     return display;
 }
 

@@ -60,7 +60,17 @@ About MultiPaxos::about() {
             .epochs = true,
             .majority = true,
             .max_nodes = max_ballot_nodes,
-            .epoch_word = "ballot"};
+            .epoch_word = "ballot",
+            .ballot_base = Ballot{.round = 1}.epoch()};
+}
+
+EL_SMALL Facts MultiPaxos::facts(const Options& options, NodeId nodes) {
+    const bool is_ranked = options.patience == Patience::ranked;
+    return {.usual_leader = is_ranked ? UsualLeader::lowest : UsualLeader::any,
+            .heartbeat_interval = options.heartbeat_interval,
+            .time_scale = options.failure_timeout.max,
+            .election_time = capped_product(options.rank_step, is_ranked ? nodes : 0),
+            .detection_timer = "patience"};
 }
 
 // With an initial leader, every node starts as if it had just heard from that leader in round 1.

@@ -213,6 +213,7 @@ struct MultiPaxos {
         return {s.memory.role, s.memory.leader, s.disk.promised.epoch()};
     }
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = multi_paxos_display;
     /// Tells the model checker which fields hold round numbers, so that it can renumber them. It
     /// may renumber a ballot's `round`, but not the ballot's `node`.

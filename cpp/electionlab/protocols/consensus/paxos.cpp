@@ -60,7 +60,18 @@ About Paxos::about() {
             .epochs = true,
             .fails_over = false,
             .max_nodes = max_ballot_nodes,
-            .epoch_word = "ballot"};
+            .epoch_word = "ballot",
+            .ballot_base = Ballot{.round = 1}.epoch()};
+}
+
+EL_SMALL Facts Paxos::facts(const Options& options, NodeId nodes) {
+    return {.usual_leader = options.proposers.empty() && options.stagger.ns == 0
+                                ? UsualLeader::any
+                                : UsualLeader::unknown,
+            .time_scale = options.round_timeout + options.backoff.max,
+            .election_time = options.propose_after.max + capped_product(options.stagger, nodes),
+            .detection_timer = "propose",
+            .success = options.values.empty() ? Success::leader : Success::value};
 }
 
 // If the run has an initial leader, every node starts as if it had learned that round 1 chose this
@@ -318,6 +329,14 @@ void Paxos::learn(State& s, const Proposal& chosen, Effects& effects) {
 // chosen value is the leader's id. The epoch is the higher of two ballots: the promised ballot and
 // the ballot of the chosen value. A node makes no more promises after it learns the chosen value,
 // so its epoch then stays fixed.
+std::optional<Decision> Paxos::decision(const State& s) {
+    const Proposal& chosen = s.disk.chosen;
+    if (!chosen.made()) {
+        return std::nullopt;
+    }
+    return Decision{chosen.value.to_value(), chosen.ballot.epoch()};
+}
+
 View Paxos::view(const State& s, const Context& ctx) {
     const Disk& disk = s.disk;
     if (disk.chosen.made()) {

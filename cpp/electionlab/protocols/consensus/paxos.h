@@ -187,7 +187,9 @@ struct Paxos {
     static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                            Effects& effects);
     static View view(const State& s, const Context& ctx);
+    static std::optional<Decision> decision(const State& s);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = paxos_display;
     static Voting voting(const Options& options) {
         const bool are_majorities = options.prepare_quorum.kind == Quorum::Kind::majority &&

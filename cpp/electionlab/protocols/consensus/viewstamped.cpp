@@ -39,6 +39,14 @@ About Viewstamped::about() {
             .epoch_word = "view"};
 }
 
+EL_SMALL Facts Viewstamped::facts(const Options& options, NodeId) {
+    return {.usual_leader = UsualLeader::any,
+            .heartbeat_interval = options.heartbeat_interval,
+            .time_scale = options.primary_timeout,
+            .election_time = options.view_change_timeout + options.recovery_retry,
+            .detection_timer = "silence"};
+}
+
 // The nodes start in view 1 and need no messages, because they all know that node 1 is the primary
 // of view 1. If the run has an initial leader, they instead start in the first view that has this
 // leader as its primary.

@@ -214,6 +214,7 @@ struct Viewstamped {
     static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects);
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = viewstamped_display;
     static constexpr std::array<Invariant<Viewstamped>, 3> invariants();
     static std::vector<Property<Viewstamped>> properties();

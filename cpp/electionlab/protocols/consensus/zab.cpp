@@ -158,6 +158,17 @@ About Zab::about() {
         .majority = true};
 }
 
+EL_SMALL Facts Zab::facts(const Options& options, NodeId) {
+    // The highest node wins a cold start, but it does not take over from another leader.
+    return {.usual_leader = options.histories.empty() ? UsualLeader::any : UsualLeader::unknown,
+            .heartbeat_interval = {options.tick_time.ns / 2},
+            .time_scale = capped_product(options.tick_time, options.sync_limit),
+            .election_time = capped_product(options.tick_time, options.init_limit) +
+                             options.finalize_wait + options.max_notification_interval,
+            .detection_timer = "read",
+            .periods = {options.tick_time}};
+}
+
 View Zab::view(const State& s, const Context& ctx) {
     const Memory& m = s.memory;
     if (m.peer == Peer::following) {

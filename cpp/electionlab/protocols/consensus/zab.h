@@ -403,6 +403,7 @@ struct Zab {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = zab_display;
     static constexpr std::array<Invariant<Zab>, 3> invariants();
     static std::vector<Property<Zab>> properties();

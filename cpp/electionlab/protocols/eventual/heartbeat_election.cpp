@@ -34,6 +34,14 @@ About HeartbeatElection::about() {
             .max_nodes = 1000};
 }
 
+EL_SMALL Facts HeartbeatElection::facts(const Options& options, NodeId) {
+    return {.usual_leader =
+                options.prefers == Preference::lowest ? UsualLeader::lowest : UsualLeader::highest,
+            .heartbeat_interval = options.heartbeat_interval,
+            .time_scale = PeerWatch().begin(options, Instant{}),
+            .detection_timer = "suspect"};
+}
+
 void HeartbeatElection::on_start(State& s, const Context& ctx, Effects& effects) {
     begin(s, ctx, ctx.initial_leader, effects);
 }

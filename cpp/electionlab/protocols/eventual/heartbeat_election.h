@@ -95,6 +95,7 @@ struct HeartbeatElection {
         return {leads ? Role::leader : Role::follower, s.memory.leader, 0};
     }
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = heartbeat_election_display;
     static Voting voting(const Options& options) {
         const bool pauses = options.partition_handling == PartitionHandling::pause_minority;

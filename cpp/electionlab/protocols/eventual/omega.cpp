@@ -29,6 +29,13 @@ About Omega::about() {
             .max_nodes = 1000};
 }
 
+EL_SMALL Facts Omega::facts(const Options& options, NodeId) {
+    return {.usual_leader = UsualLeader::lowest,
+            .heartbeat_interval = options.heartbeat_interval,
+            .time_scale = options.timeout,
+            .detection_timer = "silence"};
+}
+
 void Omega::on_start(State& s, const Context& ctx, Effects& effects) {
     s.memory.peers.resize(ctx.members);
     if (ctx.initial_leader != no_node) {

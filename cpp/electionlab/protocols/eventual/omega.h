@@ -126,6 +126,7 @@ struct Omega {
         return {leads ? Role::leader : Role::follower, s.memory.leader, 0};
     }
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = omega_display;
     static constexpr std::array<Invariant<Omega>, 1> invariants();
     static std::vector<Property<Omega>> properties();

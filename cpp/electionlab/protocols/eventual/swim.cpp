@@ -40,6 +40,15 @@ About Swim::about() {
             .max_nodes = 1000};
 }
 
+EL_SMALL Facts Swim::facts(const Options& options, NodeId nodes) {
+    // A node may probe every other node twice before it probes the leader again.
+    return {.usual_leader = UsualLeader::lowest,
+            .heartbeat_interval = options.period,
+            .time_scale = options.period + options.suspicion_timeout,
+            .election_time = capped_product(options.period, 2 * nodes),
+            .timers_drift = true};
+}
+
 std::uint32_t Swim::sends_per_update(const Options& options, NodeId members) {
     return options.retransmissions * static_cast<std::uint32_t>(std::bit_width(members));
 }

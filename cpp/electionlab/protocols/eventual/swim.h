@@ -177,6 +177,7 @@ struct Swim {
         return {leads ? Role::leader : Role::follower, s.memory.leader, 0};
     }
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = swim_display;
     static constexpr std::array<Invariant<Swim>, 1> invariants();
     static std::vector<Property<Swim>> properties();

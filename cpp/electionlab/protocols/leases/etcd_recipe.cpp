@@ -66,6 +66,16 @@ About EtcdRecipe::about() {
         .epochs = true};
 }
 
+EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
+    return {.usual_leader = UsualLeader::any,
+            .heartbeat_interval = {options.session_ttl.ns / 3},
+            .time_scale = options.session_ttl,
+            .election_time = options.server_poll + options.deadline_poll + options.promote_extend +
+                             options.retry_interval + options.watch_check,
+            .resign_command = "Resign",
+            .timers_drift = true};
+}
+
 View EtcdRecipe::view(const State& s, const Context& ctx) {
     if (is_service(ctx)) {
         return {Role::service, no_node, s.disk.store.revision};

@@ -96,6 +96,17 @@ About KubernetesLease::about() {
         .epochs = true};
 }
 
+EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
+    return {
+        .usual_leader = UsualLeader::any,
+        .heartbeat_interval = options.retry_period,
+        .time_scale = options.lease_duration,
+        .election_time = capped_product(options.retry_period, 2 + options.jitter_percent / 100) +
+                         options.request_timeout,
+        .resign_command = "Cancel",
+        .timers_drift = true};
+}
+
 View KubernetesLease::view(const State& s, const Context& ctx) {
     if (is_server(ctx)) {
         return {Role::service, s.disk.record.holder, s.disk.record.leader_transitions};

@@ -218,6 +218,7 @@ struct KubernetesLease {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = kubernetes_lease_display;
     static constexpr std::array<Invariant<KubernetesLease>, 1> invariants();
 

@@ -53,6 +53,15 @@ About Lease::about() {
             .epoch_word = "lease"};
 }
 
+EL_SMALL Facts Lease::facts(const Options& options, NodeId) {
+    return {.usual_leader = UsualLeader::any,
+            .heartbeat_interval = options.renew_interval,
+            .time_scale = options.lease_ttl,
+            .election_time = options.retry_interval.max,
+            .resign_command = "Resign",
+            .timers_drift = true};
+}
+
 View Lease::view(const State& s, const Context& ctx) {
     if (is_manager(ctx)) {
         return {Role::service, s.memory.holder, s.disk.token};

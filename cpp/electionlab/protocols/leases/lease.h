@@ -154,6 +154,7 @@ struct Lease {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = lease_display;
     static constexpr std::array<Invariant<Lease>, 1> invariants();
     static std::vector<Property<Lease>> properties();

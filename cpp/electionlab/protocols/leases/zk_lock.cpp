@@ -72,6 +72,15 @@ About ZkLock::about() {
             .reply_timer = "silence"};
 }
 
+EL_SMALL Facts ZkLock::facts(const Options& options, NodeId) {
+    Facts facts = options.sessions.facts();
+    if (options.flavour != LockFlavour::kafka) {
+        facts.election_time += options.fence_timeout + options.rejoin_delay;
+    }
+    facts.resign_command = "Resign";
+    return facts;
+}
+
 View ZkLock::view(const State& s, const Context& ctx) {
     if (ctx.self > ctx.members) {
         return {Role::service, no_node, 0};

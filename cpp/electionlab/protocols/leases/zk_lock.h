@@ -185,6 +185,7 @@ struct ZkLock {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = zk_lock_display;
     static constexpr std::array<Invariant<ZkLock>, 2> invariants();
     static std::vector<Property<ZkLock>> properties();

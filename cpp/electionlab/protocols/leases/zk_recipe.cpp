@@ -95,6 +95,16 @@ About ZkRecipe::about() {
             .reply_timer = "silence"};
 }
 
+EL_SMALL Facts ZkRecipe::facts(const Options& options, NodeId) {
+    Facts facts = options.sessions.facts();
+    facts.election_time += options.poll_interval;
+    facts.resign_command = "Resign";
+    if (options.poll_interval.ns > 0) {
+        facts.periods.push_back(options.poll_interval);
+    }
+    return facts;
+}
+
 View ZkRecipe::view(const State& s, const Context& ctx) {
     if (ctx.self > ctx.members) {
         return {Role::service, no_node, 0};

@@ -160,6 +160,7 @@ struct ZkRecipe {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = zk_recipe_display;
     static constexpr std::array<Invariant<ZkRecipe>, 2> invariants();
     static std::vector<Property<ZkRecipe>> properties();

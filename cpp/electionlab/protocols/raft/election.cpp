@@ -203,6 +203,28 @@ About Raft<MaxNodes>::about() {
 }
 
 template <std::size_t MaxNodes>
+EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId) {
+    const RaftExtensionOptions& extensions = options.extensions;
+    const RandomTimeout& timeout = options.election_timeout;
+    const bool are_alike = extensions.priorities.empty() && options.logs.empty() &&
+                           options.terms.empty() &&
+                           (extensions.quorum.kind == Quorum::Kind::majority ||
+                            extensions.quorum.kind == Quorum::Kind::at_least);
+    const Duration longest =
+        timeout.shape != nullptr ? timeout.shape->usual_highest() : timeout.max;
+    const Duration quorum_timeout =
+        extensions.quorum_timeout.ns > 0 ? extensions.quorum_timeout : timeout.min;
+    return {
+        .usual_leader = are_alike ? UsualLeader::any : UsualLeader::unknown,
+        .heartbeat_interval = options.heartbeat_interval,
+        .time_scale = longest,
+        .election_time = std::max(options.candidate_timeouts.longest(), extensions.quorum_timeout),
+        .detection_timer = "election",
+        .resign_command = "TransferLeadership",
+        .leader_check_period = extensions.check_quorum ? quorum_timeout : Duration{}};
+}
+
+template <std::size_t MaxNodes>
 auto Raft<MaxNodes>::initial_disk(const Options& options, NodeId node) -> Disk {
     Disk disk;
     disk.last_log = options.initial_log_end(node);

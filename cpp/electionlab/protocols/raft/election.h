@@ -395,6 +395,7 @@ struct Raft : RaftMessages {
         return {s.memory.role, s.memory.leader, s.disk.current_term};
     }
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = raft_display;
     static WriteRules write_rules(const Options& options);
     /// Tells the model checker which fields hold terms, so that it can renumber them. The terms of

@@ -24,6 +24,10 @@ About RaftLog::about() {
     return about;
 }
 
+EL_SMALL Facts RaftLog::facts(const Options& options, NodeId nodes) {
+    return Raft<>::facts(options, nodes);
+}
+
 // Returns a short label for the entry. The formats are:
 //   42 or 'x=1'      a client's value
 //   no-op            a leader's no-op

@@ -235,6 +235,7 @@ struct RaftLog : RaftMessages {
         return Raft<>::has_quorum(options, nodes);
     }
     static About about();
+    static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = raft_log_display;
     static WriteRules write_rules(const Options& options);
     static constexpr std::array<Invariant<RaftLog>, 3> invariants();

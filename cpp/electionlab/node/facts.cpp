@@ -1,0 +1,27 @@
+#include "electionlab/node/facts.h"
+
+#include "electionlab/core/enums.h"
+#include "electionlab/core/inlining.h"
+
+namespace electionlab {
+
+EL_SMALL Value Facts::to_value() const {
+    const auto time = [](Duration span) { return span.ns > 0 ? Value(span.to_ms()) : Value(); };
+    const auto name = [](const std::string& text) { return text.empty() ? Value() : Value(text); };
+    Value::List periods_ms;
+    for (const Duration period : periods) {
+        periods_ms.emplace_back(period.to_ms());
+    }
+    return Value::Dict{{"usual_leader", enum_name(usual_leader)},
+                       {"heartbeat_interval_ms", time(heartbeat_interval)},
+                       {"time_scale_ms", time(time_scale)},
+                       {"election_time_ms", time(election_time)},
+                       {"detection_timer", name(detection_timer)},
+                       {"resign_command", name(resign_command)},
+                       {"success", enum_name(success)},
+                       {"timers_drift", timers_drift},
+                       {"periods_ms", std::move(periods_ms)},
+                       {"leader_check_period_ms", time(leader_check_period)}};
+}
+
+}  // namespace electionlab

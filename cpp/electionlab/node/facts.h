@@ -1,0 +1,65 @@
+// What a protocol declares about its behaviour with given options. Experiments, waits, explanations
+// and pictures read these facts, so none of them needs to know a protocol by its name. Facts that
+// do not depend on the options are in `About`.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "electionlab/core/ids.h"
+#include "electionlab/core/time.h"
+#include "electionlab/core/value.h"
+
+namespace electionlab {
+
+/// Who leads a healthy cluster whose machines and links are all alike.
+enum class UsualLeader : std::uint8_t {
+    unknown,  ///< only an election can tell, so experiments begin with one
+    any,      ///< it makes no difference which of the nodes that may lead does so
+    highest,
+    lowest,
+};
+
+/// What counts as the success of a run.
+enum class Success : std::uint8_t {
+    leader,  ///< the live members follow one leader
+    value,   ///< a value is chosen, and nobody leads; see `Decision`
+};
+
+/// A value that a node knows to be chosen.
+struct Decision {
+    Value value;
+    Epoch epoch = 0;  ///< the epoch in which it was chosen, if the protocol has epochs
+};
+
+/// Every field has a safe default, so a protocol declares only what it knows.
+struct Facts {
+    UsualLeader usual_leader = UsualLeader::unknown;
+    /// The time between a leader's signs of life, such as heartbeats or renewals. 0 is unknown.
+    Duration heartbeat_interval{};
+    /// The longest silence of a leader that goes unnoticed, such as the longest election timeout or
+    /// a lease's duration. With 0, it is the longest duration among the options.
+    Duration time_scale{};
+    /// The longest time for which one attempt to elect a leader then waits for further timers.
+    Duration election_time{};
+    /// The timer by which a node notices a lost leader. It is empty if a service does that.
+    std::string detection_timer{};
+    /// The command by which a leader leaves in good order, if there is one.
+    std::string resign_command{};
+    Success success = Success::leader;
+
+    // The remaining fields let an experiment put a fault at a random phase of all timers.
+
+    /// Whether the nodes' timers start together, and then drift apart by jitter or delays.
+    bool timers_drift = false;
+    /// The periods of other timers that affect a failover, such as a service's ticks.
+    std::vector<Duration> periods{};
+    /// How often a leader checks that it may still lead, if that has a period of its own.
+    Duration leader_check_period{};
+
+    /// A dictionary with the names of the fields. The key of a time ends in "_ms".
+    [[nodiscard]] Value to_value() const;
+};
+
+}  // namespace electionlab
