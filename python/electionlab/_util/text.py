@@ -1,4 +1,4 @@
-"""Writes lists, counts, durations and paragraphs for sentences that people read."""
+"""Writes lists, counts, durations, paragraphs and tables that people read."""
 
 from __future__ import annotations
 
@@ -40,6 +40,13 @@ def _format_number(value: float, decimals: int, precise: bool) -> str:
     if precise:
         return f"{float(f'{value:.3g}'):g}"
     return f"{round(value, decimals) + 0.0:.{decimals}f}"  # adding 0.0 turns -0.0 into 0.0
+
+
+def aligned(rows: Iterable[Iterable[object]]) -> str:
+    """Writes rows of equal length as a table whose columns are aligned on the left."""
+    cells = [[str(cell) for cell in row] for row in rows]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in cells)
 
 
 def wrapped(

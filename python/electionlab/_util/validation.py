@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from electionlab import _core
 from electionlab._util.attributes import no_attribute
+from electionlab._util.text import aligned
 
 #: The largest simulated time, in ms. The engine has the same limit.
 MAX_MS = 1e9
@@ -55,7 +56,7 @@ def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -
 class Named(dict[str, T]):
     """A dict that reports an unknown key with a ValueError, which lists the valid keys.
 
-    The entries can also be read as attributes.
+    The entries can also be read as attributes. ``print`` shows one on each line.
     """
 
     #: What the error message calls a key, for example "preset" or "measure".
@@ -63,6 +64,12 @@ class Named(dict[str, T]):
 
     def __missing__(self, name: Any) -> T:
         raise no_such(self.kind, name, self)
+
+    def _summary(self, entry: T) -> str:
+        return str(getattr(entry, "title", entry))
+
+    def __str__(self) -> str:
+        return aligned((name, self._summary(entry)) for name, entry in self.items())
 
     if not TYPE_CHECKING:
 

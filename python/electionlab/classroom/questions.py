@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from electionlab._core import Event
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, ranked
+from electionlab._util.text import aligned
 from electionlab._util.validation import MAX_MS, real_number
 from electionlab.actions import Action, NodesLike, nodes_of
 from electionlab.cluster.cluster import Cluster
@@ -331,8 +332,7 @@ class Candidates:
             result = "is down" if voters is None else f"{outcome}, {count}"
             last_term = str(log[-1]) if log else "-"
             rows.append([str(node), last_term, str(len(log)), result, _join_nodes(voters or ())])
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+        return aligned(rows)
 
 
 @explained

@@ -51,7 +51,7 @@ NodeOptions = Annotated[
         "--option",
         "-o",
         metavar="[NODE.]NAME=VALUE",
-        help="Set a protocol option for all nodes or for one; see `electionlab list`.",
+        help="Set a protocol option for all nodes or for one; see `electionlab list NAME`.",
     ),
 ]
 ProtocolOptions = Annotated[
@@ -60,7 +60,7 @@ ProtocolOptions = Annotated[
         "--option",
         "-o",
         metavar="NAME=VALUE",
-        help="Set a protocol option; see `electionlab list`.",
+        help="Set a protocol option; see `electionlab list NAME`.",
     ),
 ]
 Seed = Annotated[int, typer.Option(help="Random seed. The same seed gives the same result.")]

@@ -173,7 +173,8 @@ def report_run(
 def _print_run(
     cluster: Cluster, outcome: Mapping[str, Any], *, as_json: bool, quiet: bool, show_routine: bool
 ) -> None:
-    from electionlab.cluster.narration import measure_lines, narrate, outcome_lines
+    from electionlab.cluster.narration import measure_lines, outcome_lines
+    from electionlab.traces.narration import narrate
 
     trace, logs = cluster.trace, cluster.logs
     if as_json:
@@ -191,7 +192,7 @@ def _print_run(
         if any(logs.values()):
             document["logs"] = {n: [asdict(entry) for entry in log] for n, log in logs.items()}
         if show_routine:
-            document["rows"] = [trace[i] for i in range(len(trace))]
+            document["rows"] = list(trace)
         print_json(document)
     else:
         typer.echo(f"{cluster.protocol!r}, seed {cluster.seed}\n")
@@ -202,8 +203,4 @@ def _print_run(
         for line in outcome_lines(cluster) + measure_lines(cluster):
             typer.echo(line)
         if any(logs.values()):
-            typer.echo("\nLogs (entries in parentheses are not known to be committed):")
-            for node, log in logs.items():
-                labels = [e.label if e.committed else f"({e.label})" for e in log]
-                shown = labels if len(labels) <= 12 else ["...", *labels[-12:]]
-                typer.echo(f"  node {node}: {' '.join(shown) or 'empty'}")
+            typer.echo(f"\n{logs}")

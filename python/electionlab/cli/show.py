@@ -8,6 +8,7 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
+from electionlab._util.text import aligned
 from electionlab._util.validation import no_such
 from electionlab.classroom.case_studies import Case, cases
 from electionlab.classroom.stories import STORIES, story_named, write_stories
@@ -138,9 +139,7 @@ def _print_exhibits() -> None:
     for exhibit in EXHIBITS.values():
         steps = exhibit.length if isinstance(exhibit.length, int) else sum(exhibit.length)
         table.append((f"  {exhibit.name}", exhibit.invariant, str(steps), exhibit.sources[0]))
-    width = [max(len(row[column]) for row in table) for column in range(3)]
-    for name, breaks, length, source in table:
-        typer.echo(f"{name:<{width[0]}}  {breaks:<{width[1]}}  {length:>{width[2]}}  {source}")
+    typer.echo(aligned(table))
 
 
 class _List(NamedTuple):

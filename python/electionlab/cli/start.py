@@ -11,6 +11,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
+from electionlab._util.text import aligned
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
 from electionlab._util.validation import no_such, whole_number
 from electionlab.cli.arguments import (
@@ -41,11 +42,11 @@ from electionlab.cli.output import (
     write_file,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.narration import narrate
 from electionlab.cluster.replay import read_only, replayed
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.traces.file_format import read_trace_file
+from electionlab.traces.narration import narrate
 from electionlab.traces.trace import ReplayError
 
 #: How long `run` waits after the last fault for all nodes to agree on a leader, in ms. The option
@@ -290,11 +291,11 @@ def _unified_diff(written: list[str], actual: list[str]) -> Iterator[str]:
 
 def list_protocols(
     protocol: Annotated[
-        str | None, typer.Argument(metavar="[PROTOCOL]", help="Describe only this protocol.")
+        str | None, typer.Argument(metavar="[PROTOCOL]", help="Describe this protocol.")
     ] = None,
     as_json: AsJson = False,
 ) -> None:
-    """List the protocols with their sources, costs and options.
+    """List the protocols, or describe one with its options.
 
     \b
     Examples:
@@ -307,8 +308,12 @@ def list_protocols(
     if as_json:
         print_json(list(chosen.values()) if protocol is None else chosen[protocol])
         return
-    for name, about in chosen.items():
-        typer.echo(f"{name}: {about['title']}")
+    if protocol is None:
+        typer.echo(aligned((name, about["title"]) for name, about in chosen.items()))
+        typer.echo("\nFor a protocol's source, costs and options: electionlab list PROTOCOL")
+    else:
+        about = chosen[protocol]
+        typer.echo(f"{protocol}: {about['title']}")
         for label in ("source", "assumptions", "cost", "weaknesses"):
             typer.echo(f"  {label + ':':<13}{about[label]}")
         typer.echo("  options:")
@@ -316,7 +321,6 @@ def list_protocols(
             choices = f" One of {', '.join(entry['choices'])}." if entry["choices"] else ""
             typer.echo(f"    {entry['name']}={_format_option_value(entry['default'])}")
             typer.echo(f"        {entry['doc']}{choices}")
-        typer.echo()
 
 
 def _format_option_value(value: Any) -> str:

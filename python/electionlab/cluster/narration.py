@@ -1,111 +1,15 @@
-"""Describes a run event by event: what happened, and why."""
+"""Sums up a run: how it ended, and what was measured."""
 
 from __future__ import annotations
 
-import itertools
 import math
-import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
-
-from electionlab._util.text import listed
 from electionlab.protocols.catalog import epoch_word
 
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
-    from electionlab.traces.trace import Trace
-
-# The name prefixes of routine messages and timers, such as heartbeats. By default, `narrate` hides
-# a routine event unless it has a notable effect (see `_ROUTINE_ROWS`).
-_ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
-# The kinds of trace rows that a routine event, such as a heartbeat, produces. If an event has a row
-# of any other kind, such as a change of role, `narrate` always shows the event.
-_ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
-_DETAIL_LINE = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
-
-
-def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
-    """Yields a description of a run as lines of text.
-
-    Below each event, indented lines say what the node does and why.
-
-    Args:
-        trace: The run.
-        routine: Also show steps that change nothing: heartbeats, acknowledgements, their timers.
-
-    Yields:
-        Lines without newlines. If routine steps were omitted, the last line says how many.
-    """
-    kinds = [trace._row_kinds[kind] for kind in trace._columns["kind"]]
-    steps = trace._columns["step"]
-    bounds = [0, *(np.flatnonzero(np.diff(steps)) + 1).tolist(), len(trace)]
-    lines = list(trace.lines())
-    hidden = 0
-    for first, end in itertools.pairwise(bounds):
-        if first == end:
-            continue
-        if not routine and _is_routine(trace, kinds, first, end):
-            hidden += 1
-            continue
-        rows = [
-            row
-            for row in range(first, end)
-            if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
-        ]
-        for line in _merge_sends(trace, rows, lines):
-            # An indented line describes an effect of the event above it and has the same timestamp.
-            # So replace the repeated timestamp with spaces.
-            detail = _DETAIL_LINE.fullmatch(line)
-            yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
-    if hidden:
-        steps_were = "step was" if hidden == 1 else "steps were"
-        yield f"{'':15}({hidden} routine {steps_were} left out: heartbeats, acknowledgements)"
-
-
-def _is_routine(trace: Trace, kinds: list[str], first: int, end: int) -> bool:
-    if any(kinds[row] not in _ROUTINE_ROWS for row in range(first, end)):
-        return False
-    columns = trace._columns
-    for row in range(first, end):
-        if columns["message_kind"][row] >= 0:
-            name = trace.message_kinds[columns["message_kind"][row]]
-        elif columns["timer"][row] >= 0:
-            name = trace._timers[columns["timer"][row]]
-        else:
-            continue
-        if not name.lower().startswith(_ROUTINE_NAMES):
-            return False
-    return True
-
-
-def _is_follower(trace: Trace, row: int) -> bool:
-    return str(trace._roles[trace._columns["role"][row]]) == "follower"
-
-
-def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterator[str]:
-    """Yields the text line of each given trace row.
-
-    Consecutive rows that send the same message to several nodes are merged into one line.
-    """
-    columns, send = trace._columns, trace._row_kinds.index("send")
-
-    def message(row: int) -> object:
-        if columns["kind"][row] != send:
-            return row
-        return columns["node"][row], columns["message_kind"][row], trace._message(row)
-
-    for _, group in itertools.groupby(rows, message):
-        same = list(group)
-        line = lines[same[0]]
-        if len(same) > 1:
-            peers = [trace.labels[columns["peer"][row] - 1] for row in same]
-            line = f"{line.removesuffix(f'node {peers[0]}')}nodes {listed(peers)}"
-        yield line
-
-
-# --- how it ended ---------------------------------------------------------------------------------
 
 
 def outcome_of(cluster: Cluster) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from electionlab._core import Event
 from electionlab._util.attributes import no_attribute
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
+from electionlab._util.text import aligned, counted
 from electionlab._util.validation import Named, meant, no_such, warn_direct_caller
 from electionlab.cluster.no_effect import not_started
 from electionlab.model.node_state import EPOCH_WORDS, state_fields
@@ -136,6 +137,22 @@ class LogEntry:
     snapshot: bool
 
 
+class Logs(dict[Label, list[LogEntry]]):
+    """The members' replicated logs, by label. ``print`` shows the end of each on one line."""
+
+    _MAX_ENTRIES = 12
+
+    def __str__(self) -> str:
+        if not self:
+            return "The protocol has no log."
+        lines = ["Logs (entries in parentheses are not known to be committed):"]
+        for node, log in self.items():
+            labels = [e.label if e.committed else f"({e.label})" for e in log[-self._MAX_ENTRIES :]]
+            earlier = "... " if len(log) > len(labels) else ""
+            lines.append(f"  node {node}: {earlier}{' '.join(labels) or 'empty'}")
+        return "\n".join(lines)
+
+
 @explained
 @dataclasses.dataclass(frozen=True)
 class Node:
@@ -230,11 +247,35 @@ class Node:
         return other == self.node
 
 
+def _cell(value: object) -> str:
+    return "-" if value is None else f"{value:,.3f}" if isinstance(value, float) else str(value)
+
+
+def _node_rows(cluster: Cluster, nodes: list[Node]) -> list[dict[str, str]]:
+    """Returns the cells that the table of nodes has for each node, by the name of their column."""
+    waiting = not_started(cluster) if any(node.role == "down" for node in nodes) else ()
+    has_epochs = any(node.epoch for node in nodes)
+    rows = []
+    for node in nodes:
+        role = "not started" if node.role == "down" and node.node in waiting else node.role
+        if node.kind != "member":
+            role = node.kind if role == "service" else f"{node.kind}, {role}"
+        row = {"node": str(node.node), "role": role, "leader": _cell(node.leader)}
+        shown = cluster._shown(node.node)
+        if has_epochs:
+            row[node.epoch_word] = "-" if node.role == "down" else shown["epoch_text"]
+        for value in shown["values"]:
+            name = value["name"]
+            row[f"{name} state" if name in row else name] = value["text"]
+        rows.append(row)
+    return rows
+
+
 class Nodes(Mapping[Any, Node]):
     """The states of a cluster's nodes at one moment, by label. It prints as a table.
 
     As with a dict, a loop gives the labels, and ``values()`` gives each `Node`. The members come
-    first, and then the services.
+    first, and then the services. The table includes the protocol's `Cluster.shown_values`.
     """
 
     _MAX_ROWS = 60
@@ -242,26 +283,29 @@ class Nodes(Mapping[Any, Node]):
     def __init__(self, cluster: Cluster) -> None:
         self._cluster: Cluster | None = cluster
         self._nodes: dict[Label, Node] = {}
-        self._not_started: set[Label] = set()
+        self._has_all = False
+        self._rows: list[dict[str, str]] = []
         cluster._complete_before_change(self)
 
     def _all(self) -> dict[Label, Node]:
         with _READING:
-            if (cluster := self._cluster) is not None:
+            if (cluster := self._cluster) is not None and not self._has_all:
                 self._nodes = {
                     label: self._nodes.get(label) or Node._on_demand(cluster, label)
                     for label in cluster.labels
                 }
-                if any(node.role == "down" for node in self._nodes.values()):
-                    self._not_started = not_started(cluster)
-                self._cluster = None
+                self._has_all = True
         return self._nodes
 
-    # The cluster then completes each of the nodes.
-    _complete = _all
+    def _complete(self) -> None:
+        """Reads the rows of the table. The cluster completes each of the nodes itself."""
+        with _READING:
+            if (cluster := self._cluster) is not None:
+                self._rows = _node_rows(cluster, list(self._all().values())[: self._MAX_ROWS])
+                self._cluster = None
 
     def __getstate__(self) -> dict[str, Any]:
-        self._all()
+        self._complete()
         return vars(self)
 
     def __getitem__(self, node: Any) -> Node:
@@ -289,29 +333,15 @@ class Nodes(Mapping[Any, Node]):
 
     def _table(self) -> tuple[list[list[str]], str]:
         """Returns the rows of the table, with the header first, and a note on rows left out."""
-        nodes = list(self.values())
-        names = ["node", "role", "leader"]
-        if any(node.kind != "member" for node in nodes):
-            names.insert(1, "kind")
-        if any(node.epoch for node in nodes):
-            names.append(nodes[0].epoch_word)
-
-        def cell(node: Node, name: str) -> str:
-            if name == "role" and node.role == "down" and node.node in self._not_started:
-                return "not started"
-            value = getattr(node, name)
-            unknown = value is None or (node.role == "down" and name == node.epoch_word)
-            return "-" if unknown else str(value)
-
-        rows = [[cell(node, name) for name in names] for node in nodes[: self._MAX_ROWS]]
-        more = len(nodes) - len(rows)
+        self._complete()
+        names = list(dict.fromkeys(name for row in self._rows for name in row))
+        rows = [[row.get(name, "-") for name in names] for row in self._rows]
+        more = len(self) - len(rows)
         return [names, *rows], f"... and {more:,} more" if more else ""
 
     def __repr__(self) -> str:
         rows, note = self._table()
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
-        return "\n".join([*lines, note] if note else lines)
+        return f"{aligned(rows)}\n{note}".rstrip()
 
     def _repr_html_(self) -> str:
         rows, note = self._table()
@@ -355,8 +385,25 @@ class Failover:
     agreed_ms: float | None
 
 
+class Violations(list[dict[str, Any]]):
+    """A list of broken invariants. ``print`` shows one on each line."""
+
+    def __str__(self) -> str:
+        lines = [
+            f"{one['at_ms']:.3f} ms: {one['invariant']}"
+            + ("" if one["node"] is None else f" at node {one['node']}")
+            + ("" if one["other"] is None else f" and node {one['other']}")
+            for one in self
+        ]
+        return "\n".join(lines) or "[]"
+
+
 class Failovers(list[Any]):
-    """A list of failovers that says why an entry may be missing."""
+    """A list of failovers that prints as a table, and says why an entry may be missing."""
+
+    def __str__(self) -> str:
+        rows = [one if isinstance(one, dict) else vars(one) for one in self]  # Metrics has dicts
+        return aligned([rows[0], *(map(_cell, row.values()) for row in rows)]) if rows else "[]"
 
     def __getitem__(self, index: Any) -> Any:
         try:
@@ -389,11 +436,20 @@ class Metrics(Named[Any]):
                 warn_direct_caller(str(no_such(self.kind, name, self)))
             return super().get(name, *default)
 
+    def _summary(self, entry: Any) -> str:
+        if isinstance(entry, list):
+            return counted(len(entry), "entry", "entries")
+        if isinstance(entry, dict) and "by_node" in entry:  # all messages do not fit on a line
+            return f"{entry['sent']:,} sent, {entry['delivered']:,} delivered, ..."
+        return _cell(entry)
+
     def _repr_html_(self) -> str:
         rows = []
         for name, value in self.items():
             if isinstance(value, float):
                 value = f"{value:,.3f}"
+            elif isinstance(value, list):
+                value = repr(value)
             rows.append(
                 f"<tr><td style='text-align:left'>{html.escape(str(name))}</td>"
                 f"<td style='text-align:left'>{html.escape(str(value))}</td></tr>"

@@ -187,6 +187,9 @@ class _Presets(Named[Preset]):
 
     kind = "preset"
 
+    def _summary(self, entry: Preset) -> str:
+        return entry.system
+
     def __missing__(self, name: Any) -> Preset:
         text = name.lower() if isinstance(name, str) else ""
         for key, preset in self.items():

@@ -6,6 +6,7 @@ The methods of `electionlab.Trace` document the tables.
 from __future__ import annotations
 
 import collections
+import json
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -42,10 +43,30 @@ def _columns(
     require("pandas")
     import pandas as pd
 
-    return {
-        name: pd.Series([row[place] for row in rows], dtype=_node_type(trace) if of == NODE else of)
-        for place, (name, of) in enumerate(types.items())
-    }
+    columns = {}
+    for place, (name, of) in enumerate(types.items()):
+        cells = [row[place] for row in rows]
+        if of == "object" and not _fit_one_type(cells):
+            cells = [c if c is None else json.dumps(c, ensure_ascii=False) for c in cells]
+        columns[name] = pd.Series(cells, dtype=_node_type(trace) if of == NODE else of)
+    return columns
+
+
+def _fit_one_type(values: Iterable[Any]) -> bool:
+    """Whether one typed column, as in a Parquet file, can hold all these values."""
+    present = [value for value in values if value is not None]
+    types = set(map(type, present))
+    if types == {list}:
+        return _fit_one_type(item for value in present for item in value)
+    if types == {dict}:
+        keys = {key for value in present for key in value}
+        return bool(keys) and all(
+            isinstance(key, str) and _fit_one_type(value.get(key) for value in present)
+            for key in keys
+        )
+    if types == {int, float}:
+        return all(abs(value) <= 2**53 for value in present if type(value) is int)
+    return not present or _type_of(present) != "object"
 
 
 def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:

@@ -228,15 +228,15 @@ def test_bad_scenarios_are_refused() -> None:
 
 
 def test_list_names_every_protocol_and_option() -> None:
-    out = call("list").stdout
-    for name, cls in PROTOCOLS.items():
-        assert f"{name}: {cls.about['title']}" in out
+    lines = call("list").stdout.partition("\n\n")[0].splitlines()
+    for line, (name, cls) in zip(lines, PROTOCOLS.items(), strict=True):
+        assert line.split(maxsplit=1) == [name, cls.about["title"]]
+        out = call("list", name).stdout
         for option in cls.about["options"]:
             assert f"    {option['name']}=" in out
     listed = json.loads(call("list", "--json").stdout)
     assert listed == json.loads(json.dumps([cls.about for cls in PROTOCOLS.values()]))
     assert document("list", "raft") == listed[0]
-    assert call("list", "raft").stdout == out[: out.index("\nbully: ") + 1]
 
 
 def test_all_outputs_of_the_fig16_command_match_the_python_api() -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import electionlab as el
-from electionlab.cluster.narration import narrate, outcome_lines, outcome_of
+from electionlab.cluster.narration import outcome_lines, outcome_of
+from electionlab.traces.narration import narrate
 
 
 def test_merged_sends_name_their_receivers_by_label() -> None:

@@ -35,8 +35,8 @@ def test_nodes_is_a_read_only_snapshot_by_label() -> None:
 def test_nodes_prints_as_a_table() -> None:
     cluster = led()
     rows = [line.split() for line in repr(cluster.nodes).splitlines()]
-    assert rows[0] == ["node", "role", "leader", "term"]
-    assert rows[5:] == [["5", "leader", "5", "1"]]
+    assert rows[0] == ["node", "role", "leader", "term", "voted", "for", "votes"]
+    assert rows[5][:4] == ["5", "leader", "5", "1"]
     assert cluster.nodes._repr_html_().count("<tr>") == 6
     assert "lease manager" in repr(led(el.Lease(2)).nodes)
     assert "40 more" in repr(el.Cluster(el.Bully(100)).nodes)

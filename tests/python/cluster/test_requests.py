@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import pickle
 import subprocess
 import sys
@@ -73,7 +74,7 @@ def test_notes_and_answers_hold_the_text() -> None:
     notes = [note for note in trace.notes() if note.id == "appends_value"]
     assert [note.fields["value"] for note in notes] == VALUES
     assert "'x=1'" in notes[0].text
-    assert trace.answers().value.tolist() == VALUES
+    assert [json.loads(value) for value in trace.answers().value] == VALUES
 
 
 def test_a_scheduled_command_and_the_checker_take_text() -> None:

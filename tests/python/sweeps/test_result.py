@@ -9,7 +9,6 @@ import pytest
 from matplotlib.figure import Figure
 
 import electionlab as el
-from electionlab.cli.sweep import table_of
 from electionlab.sweeps import Sweep
 from electionlab.sweeps.plot_text import caption
 from electionlab.types import UsageWarning
@@ -58,7 +57,7 @@ def test_tables_estimates_and_differences_count_violations() -> None:
     with pytest.warns(UsageWarning, match=f"in b, {result.violated[1]} of 100"):
         assert result.difference(0, 1, "agreed_ms").violated == result.violated[1]
     for one, is_unsafe in zip(result, (False, True), strict=True):
-        for text in (repr(one), repr(one.estimate("agreed_ms")), table_of(one), caption(one)):
+        for text in (repr(one), repr(one.estimate("agreed_ms")), str(one), caption(one)):
             assert ("violated" in text) == is_unsafe
 
 
@@ -112,6 +111,6 @@ def test_a_result_says_where_the_initial_leader_rotates(tmp_path: Path) -> None:
     el.sweep(el.Raft(["a", "b", "c"]), over, trials=3).to_parquet(path := tmp_path / "r.parquet")
     result = Sweep.read_parquet(path)
     assert list(result[1]["old_leader"]) == ["a", "b", "c"]
-    for describe in (repr, table_of, caption):
+    for describe in (repr, str, caption):
         assert "a, b and c at 1 point" in describe(result)
         assert "rotates" not in describe(result[0])

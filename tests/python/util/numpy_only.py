@@ -27,6 +27,7 @@ first = el.sweep(el.Raft(3), trials=20, save="journal")
 more = el.sweep(el.Raft(3), trials=40, save="journal", resume=True)
 assert (more["agreed_ms"][:20] == first["agreed_ms"]).all()
 assert more.estimate("agreed_ms", "median").value > 0
+assert "median agreed_ms" in str(more)
 
 checked = el.check(el.Bully(3), faults=el.checker.Budget(losses=2), progress=False)
 assert checked.counterexample.notes()

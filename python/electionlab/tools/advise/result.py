@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.json_data import json_dict
 from electionlab._util.optional import require
-from electionlab._util.text import counted, wrapped
+from electionlab._util.text import aligned, counted, wrapped
 from electionlab._util.untrusted import shown
 from electionlab.sweeps.estimates import Estimate
 from electionlab.tools.advise.formatting import NEGLIGIBLE, duration, rate
@@ -330,8 +330,7 @@ class Advice:
                     _format_cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
                 ]
             )
-        widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-        lines = ["  ".join(map(str.ljust, line, widths)).rstrip() for line in cells]
+        lines = aligned(cells).splitlines()
         key = f"Setting: {'/'.join(default)} (* default)."
         intervals = "Intervals are in parentheses, unless both ends round to the value shown."
         return "\n".join([*lines, "", key, intervals])
