@@ -29,8 +29,8 @@ def result(name: str, seed: int = 1) -> el.classroom.CaseResult:
     return el.classroom.cases[name].run(seed=seed, runs=RUNS)
 
 
-def fact(name: str, label: str, seed: int = 1) -> float:
-    value = result(name, seed).facts[label]
+def fact(name: str, label: str, what: str, seed: int = 1) -> float:
+    value = result(name, seed).facts[label][what]
     assert not isinstance(value, str), (name, label, value)
     return value
 
@@ -49,92 +49,95 @@ SEEDS = pytest.mark.parametrize("seed", [1, 77])
 @SEEDS
 def test_an_old_primary_overwrites_unless_it_is_fenced(seed: int) -> None:
     def of(label: str, what: str) -> float:
-        return fact("database", f"{label}_{what}", seed)
+        return fact("database", label, what, seed)
 
-    for label in ("raft_none", "bully_none", "bully_token"):
-        assert of(label, "two_primaries_ms") > 300
-        assert of(label, "writes_of_an_old_primary") >= of(label, "writes_overwritten") > 5
-        assert of(label, "damaged_runs") == RUNS
-    for label in ("raft_token", "bully_takeover"):
+    for label in ("raft, fencing: none", "bully, fencing: none", "bully, fencing: token"):
+        assert of(label, "two primaries (ms)") > 300
+        assert of(label, "writes of an old primary") >= of(label, "writes overwritten") > 5
+        assert of(label, "damaged runs") == RUNS
+    for label in ("raft, fencing: token", "bully, fencing: takeover"):
         # Two nodes still act as leader. Fencing only limits what they can do.
-        assert of(label, "two_primaries_ms") > 300
-        assert of(label, "writes_refused") > 0
-    assert of("lease_none", "two_primaries_ms") == 0
-    for label in ("raft_token", "bully_takeover", "lease_none"):
-        assert of(label, "writes_of_an_old_primary") == of(label, "damaged_runs") == 0
+        assert of(label, "two primaries (ms)") > 300
+        assert of(label, "writes refused") > 0
+    assert of("lease, fencing: none", "two primaries (ms)") == 0
+    for label in ("raft, fencing: token", "bully, fencing: takeover", "lease, fencing: none"):
+        assert of(label, "writes of an old primary") == of(label, "damaged runs") == 0
 
 
 @SEEDS
 def test_a_scheduler_runs_jobs_twice_unless_results_are_fenced(seed: int) -> None:
     for name in ("raft", "lease"):
-        assert fact("scheduler", f"{name}_none_jobs_done_twice", seed) > RUNS
-        assert fact("scheduler", f"{name}_none_runs_with_a_job_done_twice", seed) > RUNS / 2
-        assert fact("scheduler", f"{name}_none_results_turned_away", seed) == 0
-        assert fact("scheduler", f"{name}_token_jobs_done_twice", seed) == 0
-        assert fact("scheduler", f"{name}_token_results_turned_away", seed) > RUNS
-        assert fact("scheduler", f"{name}_token_jobs_done_median", seed) > 40
+        assert fact("scheduler", f"{name}, fencing: none", "jobs done twice", seed) > RUNS
+        assert (
+            fact("scheduler", f"{name}, fencing: none", "runs with a job done twice", seed)
+            > RUNS / 2
+        )
+        assert fact("scheduler", f"{name}, fencing: none", "results turned away", seed) == 0
+        assert fact("scheduler", f"{name}, fencing: token", "jobs done twice", seed) == 0
+        assert fact("scheduler", f"{name}, fencing: token", "results turned away", seed) > RUNS
+        assert fact("scheduler", f"{name}, fencing: token", "jobs done, median", seed) > 40
 
 
 @SEEDS
 def test_kafkas_partition_leaders_are_appointed_by_an_elected_controller(seed: int) -> None:
-    def of(label: str) -> float:
-        return fact("kafka", label, seed)
+    def of(label: str, what: str) -> float:
+        return fact("kafka", label, what, seed)
 
-    assert of("partition_leader_dies_controllers_elected") == 0
-    assert of("partition_leader_dies_partition_leaders_chosen") == 1
-    assert of("controller_dies_controllers_elected") == 1
-    assert of("controller_dies_partition_leaders_chosen") == 1
+    assert of("partition leader dies", "controllers elected") == 0
+    assert of("partition leader dies", "partition leaders chosen") == 1
+    assert of("controller dies", "controllers elected") == 1
+    assert of("controller dies", "partition leaders chosen") == 1
     # The controller that picks partition leaders must be elected first.
-    assert of("controller_dies_partition_offline_median_ms") > of(
-        "partition_leader_dies_partition_offline_median_ms"
+    assert of("controller dies", "partition offline, median (ms)") > of(
+        "partition leader dies", "partition offline, median (ms)"
     )
-    assert of("clean_acknowledged_records_lost") == 0
-    assert of("unclean_acknowledged_records_lost") == 30  # one each 10 ms for 300 ms
-    assert of("clean_partition_offline_ms") > of("unclean_partition_offline_ms") > 250
+    assert of("clean", "acknowledged records lost") == 0
+    assert of("unclean", "acknowledged records lost") == 30  # one each 10 ms for 300 ms
+    assert of("clean", "partition offline (ms)") > of("unclean", "partition offline (ms)") > 250
 
 
 @SEEDS
 def test_yarns_breadcrumb_znode_prevents_two_active_leaders_but_a_lock_alone_does_not(
     seed: int,
 ) -> None:
-    def of(label: str) -> float:
-        return fact("yarn", label, seed)
+    def of(label: str, what: str) -> float:
+        return fact("yarn", label, what, seed)
 
-    assert of("lock_only_two_active_ms") > 400
-    assert of("lock_only_runs_with_two_active") == RUNS
-    assert of("breadcrumb_runs_with_two_active") == 0
-    assert of("unreachable_goes_on_runs_with_two_active") == RUNS
-    assert of("unreachable_gives_up_runs_with_two_active") == 0
+    assert of("lock only", "two active (ms)") > 400
+    assert of("lock only", "runs with two active") == RUNS
+    assert of("breadcrumb", "runs with two active") == 0
+    assert of("unreachable, goes on", "runs with two active") == RUNS
+    assert of("unreachable, gives up", "runs with two active") == 0
     facts = result("yarn", seed).facts
-    took_over = {label: facts[f"{label}_took_over"] for label in result("yarn", seed).clusters}
+    took_over = {label: facts[label]["took over"] for label in result("yarn", seed).clusters}
     assert took_over == {
-        "lock_only": "yes",
+        "lock only": "yes",
         "breadcrumb": "yes",
-        "unreachable_goes_on": "yes",
-        "unreachable_gives_up": "no",
+        "unreachable, goes on": "yes",
+        "unreachable, gives up": "no",
     }
 
 
 @SEEDS
 def test_a_configuration_regresses_unless_epochs_are_compared(seed: int) -> None:
-    def of(label: str) -> float:
-        return fact("configuration", label, seed)
+    def of(label: str, what: str) -> float:
+        return fact("configuration", label, what, seed)
 
-    assert of("any_write_configuration_went_back_times") > 5
-    assert 50 < of("any_write_readers_saw_an_older_leaders_ms") < 1000
-    assert of("any_write_runs_that_went_back") == RUNS
+    assert of("any write", "times the configuration went back") > 5
+    assert 50 < of("any write", "older configuration visible (ms)") < 1000
+    assert of("any write", "runs that went back") == RUNS
     for what in (
-        "configuration_went_back_times",
-        "readers_saw_an_older_leaders_ms",
-        "runs_that_went_back",
+        "times the configuration went back",
+        "older configuration visible (ms)",
+        "runs that went back",
     ):
-        assert of(f"compare_epoch_{what}") == 0
-    answered = "reads_{}_from_the_old_leader_answered"
-    assert of(answered.format("unchecked")) == 20 * 50
-    assert of("reads_unchecked_from_the_old_leader_stale") > 500
-    assert of(answered.format("lease")) > 0
-    assert of("reads_lease_from_the_old_leader_stale") == 0
-    assert of(answered.format("confirmed")) == 0
+        assert of("compare epoch", what) == 0
+    answered = "answered at the old leader"
+    assert of("unchecked reads", answered) == 20 * 50
+    assert of("unchecked reads", "stale at the old leader") > 500
+    assert of("lease reads", answered) > 0
+    assert of("lease reads", "stale at the old leader") == 0
+    assert of("confirmed reads", answered) == 0
 
 
 def test_the_spans_of_partition_leaders_cover_the_run_without_gaps() -> None:
@@ -154,9 +157,9 @@ def test_the_case_counts_no_more_configuration_regressions_than_stale_writes() -
     """The resource counts writes with stale tokens, and the case counts them in the trace."""
     for seed in (1, 5, 9):
         found = el.classroom.cases["configuration"].run(seed=seed, runs=1)
-        resource = found.clusters["any_write"].resource
+        resource = found.clusters["any write"].resource
         assert resource is not None
-        times = found.facts["any_write_configuration_went_back_times"]
+        times = found.facts["any write"]["times the configuration went back"]
         assert isinstance(times, int)
         assert 0 < times <= resource["lower_tokens"]
 
@@ -164,26 +167,28 @@ def test_the_case_counts_no_more_configuration_regressions_than_stale_writes() -
 @SEEDS
 def test_a_handover_costs_message_delays_and_a_crash_costs_a_timeout(seed: int) -> None:
     # Delays are 5 to 10 ms, timeouts 150 to 300 ms.
-    assert 0 < fact("handover", "handover_no_leader_median_ms", seed) < 10
-    assert fact("handover", "handover_no_leader_longest_ms", seed) < 20
-    assert 150 < fact("handover", "crash_no_leader_median_ms", seed) < 300
+    assert 0 < fact("handover", "handover", "no leader, median (ms)", seed) < 10
+    assert fact("handover", "handover", "no leader, longest (ms)", seed) < 20
+    assert 150 < fact("handover", "crash", "no leader, median (ms)", seed) < 300
 
 
 @SEEDS
 def test_spreading_leaders_spreads_the_load_and_the_impact_of_a_crash(seed: int) -> None:
-    def of(label: str) -> float:
-        return fact("bottleneck", label, seed)
+    def of(label: str, what: str) -> float:
+        return fact("bottleneck", label, what, seed)
 
-    assert of("one_group_busiest_node_percent") > 50
-    assert of("all_on_one_busiest_node_percent") > 50
-    assert 20 <= of("spread_busiest_node_percent") < 21
-    jobs = [of(f"{place}_jobs_done") for place in ("one_group", "all_on_one", "spread")]
+    assert of("one group", "busiest node (%)") > 50
+    assert of("all on one", "busiest node (%)") > 50
+    assert 20 <= of("spread", "busiest node (%)") < 21
+    jobs = [of(place, "jobs done") for place in ("one group", "all on one", "spread")]
     assert max(jobs) - min(jobs) <= 5
     # The price is that each group sends its own heartbeats.
-    assert of("spread_messages_at_members") > 3 * of("one_group_messages_at_members")
-    assert of("all_on_one_groups_without_a_leader_after_a_crash") == 5
-    assert of("spread_groups_without_a_leader_after_a_crash") == 1
-    assert of("all_on_one_most_led_by_one_afterwards") > of("spread_most_led_by_one_afterwards")
+    assert of("spread", "messages at members") > 3 * of("one group", "messages at members")
+    assert of("all on one", "groups without a leader after a crash") == 5
+    assert of("spread", "groups without a leader after a crash") == 1
+    assert of("all on one", "most led by one afterwards") > of(
+        "spread", "most led by one afterwards"
+    )
 
 
 # --- hard cases -----------------------------------------------------------------------------------
@@ -191,111 +196,111 @@ def test_spreading_leaders_spreads_the_load_and_the_impact_of_a_crash(seed: int)
 
 @SEEDS
 def test_a_minority_elects_in_bully_and_ring_and_never_in_raft(seed: int) -> None:
-    def of(label: str) -> float:
-        return fact("split_brain", label, seed)
+    def of(label: str, what: str) -> float:
+        return fact("split_brain", label, what, seed)
 
     for name in ("bully", "ring"):
-        assert of(f"{name}_runs_where_minority_elected") == RUNS
-        assert of(f"{name}_two_leaders_median_ms") > 400
-    for name in ("raft", "raft_old_leader_in_minority", "raft_check_quorum"):
-        assert of(f"{name}_runs_where_minority_elected") == 0
-    assert of("raft_two_leaders_median_ms") == 0
-    assert of("raft_old_leader_in_minority_two_leaders_median_ms") > 500
-    assert of("raft_check_quorum_two_leaders_median_ms") < 100
+        assert of(name, "runs where minority elected") == RUNS
+        assert of(name, "two leaders, median (ms)") > 400
+    for name in ("raft", "raft, old leader in minority", "raft, the same with CheckQuorum"):
+        assert of(name, "runs where minority elected") == 0
+    assert of("raft", "two leaders, median (ms)") == 0
+    assert of("raft, old leader in minority", "two leaders, median (ms)") > 500
+    assert of("raft, the same with CheckQuorum", "two leaders, median (ms)") < 100
     reported = result("split_brain", seed).clusters
-    for label in ("raft", "raft_old_leader_in_minority"):
+    for label in ("raft", "raft, old leader in minority"):
         assert reported[label].violations == []  # two at a time, but one per term
 
 
 @SEEDS
 def test_pre_vote_keeps_a_rejoining_node_from_deposing_the_leader(seed: int) -> None:
-    assert fact("rejoining_node", "plain_highest_term", seed) > 5
-    assert fact("rejoining_node", "plain_leader_changes", seed) >= 1
-    assert fact("rejoining_node", "plain_runs_with_the_leader_unseated", seed) == RUNS
-    assert fact("rejoining_node", "pre_vote_highest_term", seed) == 1
-    assert fact("rejoining_node", "pre_vote_no_leader_ms", seed) == 0
-    assert fact("rejoining_node", "pre_vote_runs_with_the_leader_unseated", seed) == 0
+    assert fact("rejoining_node", "plain", "highest term", seed) > 5
+    assert fact("rejoining_node", "plain", "leader changes", seed) >= 1
+    assert fact("rejoining_node", "plain", "runs with the leader unseated", seed) == RUNS
+    assert fact("rejoining_node", "PreVote", "highest term", seed) == 1
+    assert fact("rejoining_node", "PreVote", "no leader (ms)", seed) == 0
+    assert fact("rejoining_node", "PreVote", "runs with the leader unseated", seed) == 0
 
 
 @SEEDS
 @pytest.mark.parametrize("name", ["prevote_deadlock", "quorum_loss"])
 def test_pre_vote_deadlocks_unless_check_quorum_is_on(name: str, seed: int) -> None:
-    for which in ("", "median_"):
-        assert fact(name, f"pre_vote_acknowledged_{which}percent", seed) < 5
-        assert fact(name, f"pre_vote_check_quorum_acknowledged_{which}percent", seed) > 90
-    assert fact(name, "pre_vote_leaderships", seed) == 1
-    assert fact(name, "pre_vote_check_quorum_leaderships", seed) == 2
+    for which in ("", ", median"):
+        assert fact(name, "PreVote", f"acknowledged{which} (%)", seed) < 5
+        assert fact(name, "PreVote, CheckQuorum", f"acknowledged{which} (%)", seed) > 90
+    assert fact(name, "PreVote", "leaderships", seed) == 1
+    assert fact(name, "PreVote, CheckQuorum", "leaderships", seed) == 2
     # The final state shows no difference, because both runs end with a leader.
-    assert result(name, seed).facts["pre_vote_leads_at_the_end"] != "nobody"
-    assert result(name, seed).facts["pre_vote_check_quorum_leads_at_the_end"] != "nobody"
+    assert result(name, seed).facts["PreVote"]["leads at the end"] != "nobody"
+    assert result(name, seed).facts["PreVote, CheckQuorum"]["leads at the end"] != "nobody"
 
 
 @SEEDS
 def test_the_leader_keeps_changing_in_a_partial_network_unless_pre_vote_is_on(seed: int) -> None:
-    assert fact("partial_network", "plain_leaderships_median", seed) > 8
-    assert fact("partial_network", "plain_acknowledged_median_percent", seed) < 75
-    for label in ("pre_vote", "pre_vote_check_quorum"):
-        assert fact("partial_network", f"{label}_leaderships_median", seed) == 1
-        assert fact("partial_network", f"{label}_acknowledged_median_percent", seed) > 98
+    assert fact("partial_network", "plain", "leaderships, median", seed) > 8
+    assert fact("partial_network", "plain", "acknowledged, median (%)", seed) < 75
+    for label in ("PreVote", "PreVote, CheckQuorum"):
+        assert fact("partial_network", label, "leaderships, median", seed) == 1
+        assert fact("partial_network", label, "acknowledged, median (%)", seed) > 98
 
 
 @SEEDS
 def test_a_chain_topology_keeps_changing_leaders_unless_pre_vote_is_on(seed: int) -> None:
-    assert fact("chained", "plain_leaderships_median", seed) > 20
+    assert fact("chained", "plain", "leaderships, median", seed) > 20
     # A leader is acknowledged nearly all the time, so only the changes show the problem.
-    assert fact("chained", "plain_acknowledged_median_percent", seed) > 90
-    for label in ("pre_vote", "pre_vote_check_quorum"):
-        assert fact("chained", f"{label}_leaderships_median", seed) == 1
+    assert fact("chained", "plain", "acknowledged, median (%)", seed) > 90
+    for label in ("PreVote", "PreVote, CheckQuorum"):
+        assert fact("chained", label, "leaderships, median", seed) == 1
 
 
 @SEEDS
 def test_pre_vote_and_check_quorum_do_not_help_if_the_connected_node_has_an_old_log(
     seed: int,
 ) -> None:
-    for label in ("old_log", "old_log_pre_vote_check_quorum"):
-        assert fact("constrained", f"{label}_acknowledged_median_percent", seed) < 5
-    equal = "equal_logs_pre_vote_check_quorum"
-    assert fact("constrained", f"{equal}_acknowledged_median_percent", seed) > 90
-    assert fact("constrained", f"{equal}_leads_at_the_end", seed) == 1
+    for label in ("old log", "old log, PreVote, CheckQuorum"):
+        assert fact("constrained", label, "acknowledged, median (%)", seed) < 5
+    equal = "equal logs, PreVote, CheckQuorum"
+    assert fact("constrained", equal, "acknowledged, median (%)", seed) > 90
+    assert fact("constrained", equal, "leads at the end", seed) == 1
 
 
 @SEEDS
 def test_a_resumed_leader_writes_unless_it_is_fenced(seed: int) -> None:
-    def of(label: str) -> float:
-        return fact("paused_leader", label, seed)
+    def of(label: str, what: str) -> float:
+        return fact("paused_leader", label, what, seed)
 
-    for label in ("raft_none", "lease_none", "bully_token"):
-        assert of(f"{label}_stale_writes") >= 1
-        assert of(f"{label}_runs_with_a_stale_write") > RUNS / 5
-    for label in ("raft_token", "lease_token", "bully_takeover"):
-        assert of(f"{label}_stale_writes") == of(f"{label}_runs_with_a_stale_write") == 0
+    for label in ("raft, fencing: none", "lease, fencing: none", "bully, fencing: token"):
+        assert of(label, "stale writes") >= 1
+        assert of(label, "runs with a stale write") > RUNS / 5
+    for label in ("raft, fencing: token", "lease, fencing: token", "bully, fencing: takeover"):
+        assert of(label, "stale writes") == of(label, "runs with a stale write") == 0
 
 
 def test_drift_makes_leases_overlap_within_the_bound_of_the_formula() -> None:
     for ppm in (1_000, 10_000, 50_000):
-        bound = fact("lease_drift", f"at_most_by_the_formula_{ppm}_ppm_ms")
+        bound = fact("lease_drift", f"drift of {ppm} ppm", "bound by the formula (ms)")
         rho = ppm / 1e6
         assert bound == pytest.approx(2 * rho * 10_000 / (1 - rho**2), abs=1e-3)
-        both = fact("lease_drift", f"unaware_{ppm}_ppm_two_holders_ms")
+        both = fact("lease_drift", f"drift of {ppm} ppm", "two holders if ignored (ms)")
         assert bound - 8 < both < bound  # minus 0.5 ms delays and a 5 ms retry
-        assert fact("lease_drift", f"aware_{ppm}_ppm_two_holders_ms") == 0
+        assert fact("lease_drift", f"drift of {ppm} ppm", "two holders if allowed for (ms)") == 0
 
 
 def test_watching_the_leader_wakes_all_nodes_but_watching_the_predecessor_wakes_one() -> None:
     for nodes in (5, 9, 33):
-        assert fact("herd", f"watch_leader_{nodes}_nodes_woken") == nodes - 1
-        assert fact("herd", f"watch_predecessor_{nodes}_nodes_woken") == 1
-        requests = fact("herd", f"watch_leader_{nodes}_nodes_requests")
+        assert fact("herd", f"{nodes} nodes watch the leader", "woken") == nodes - 1
+        assert fact("herd", f"{nodes} nodes watch the predecessor", "woken") == 1
+        requests = fact("herd", f"{nodes} nodes watch the leader", "requests")
         assert requests == (nodes - 1) + (nodes - 2)  # all list, all but the leader watch
-        assert fact("herd", f"watch_predecessor_{nodes}_nodes_requests") == 1
+        assert fact("herd", f"{nodes} nodes watch the predecessor", "requests") == 1
 
 
 @SEEDS
 def test_only_backoff_ends_duelling_proposers(seed: int) -> None:
-    assert fact("duelling_proposers", "no_back_off_runs_decided", seed) == 0
-    assert fact("duelling_proposers", "no_back_off_ballots", seed) > 100
-    assert fact("duelling_proposers", "random_back_off_runs_decided", seed) == RUNS
-    assert fact("duelling_proposers", "random_back_off_decided_median_ms", seed) < 500
+    assert fact("duelling_proposers", "no backoff", "runs decided", seed) == 0
+    assert fact("duelling_proposers", "no backoff", "ballots", seed) > 100
+    assert fact("duelling_proposers", "random backoff", "runs decided", seed) == RUNS
+    assert fact("duelling_proposers", "random backoff", "decided, median (ms)", seed) < 500
 
 
 @SEEDS
@@ -304,14 +309,14 @@ def test_only_backoff_ends_duelling_proposers(seed: int) -> None:
     [
         ("handover", "handover", [1, 4]),
         ("bottleneck", "spread_2", [2]),
-        ("rejoining_node", "pre_vote", [1]),
-        ("prevote_deadlock", "pre_vote", [4]),
+        ("rejoining_node", "PreVote", [1]),
+        ("prevote_deadlock", "PreVote", [4]),
         ("chained", "plain", [2, 3]),
-        ("chained", "pre_vote_check_quorum", [2]),
-        ("quorum_loss", "pre_vote", [3]),
-        ("quorum_loss", "pre_vote_check_quorum", [3, 1]),
-        ("constrained", "old_log_pre_vote_check_quorum", [3]),
-        ("constrained", "equal_logs_pre_vote_check_quorum", [3, 1]),
+        ("chained", "PreVote, CheckQuorum", [2]),
+        ("quorum_loss", "PreVote", [3]),
+        ("quorum_loss", "PreVote, CheckQuorum", [3, 1]),
+        ("constrained", "old log, PreVote, CheckQuorum", [3]),
+        ("constrained", "equal logs, PreVote, CheckQuorum", [3, 1]),
     ],
 )
 def test_the_nodes_lead_that_a_title_names(
@@ -322,25 +327,25 @@ def test_the_nodes_lead_that_a_title_names(
 
 @SEEDS
 def test_the_nodes_that_a_title_blames_cause_the_trouble(seed: int) -> None:
-    for label in ("lock_only", "breadcrumb", "unreachable_goes_on"):
+    for label in ("lock only", "breadcrumb", "unreachable, goes on"):
         assert leaders_of("yarn", label, seed)[:-1] == [1]
     assert leaders_of("bottleneck", "spread_1", seed)[:-1] == [1]
     assert leaders_of("split_brain", "bully", seed) == [5, 2]
-    assert result("prevote_deadlock", seed).clusters["pre_vote"].node(2).leader == 4
+    assert result("prevote_deadlock", seed).clusters["PreVote"].node(2).leader == 4
     terms = timeline.epoch_changes(result("rejoining_node", seed).clusters["plain"].trace)
     assert {node for node, _, term in terms if term == 3} == {5}
-    for label, accepted in (("lease_none", True), ("lease_token", False)):
+    for label, accepted in (("lease, fencing: none", True), ("lease, fencing: token", False)):
         writes = timeline.stale_writes(result("paused_leader", seed).clusters[label].trace)
         assert {(write.sender, write.accepted) for write in writes} == {(1, accepted)}
 
 
 def test_only_a_lost_disk_allows_two_leaders_in_one_term() -> None:
     facts = result("lost_vote").facts
-    assert facts["disk_lost_two_leaders_of_one_term"] == "yes"
-    assert facts["disk_kept_two_leaders_of_one_term"] == "no"
-    assert fact("lost_vote", "disk_lost_runs_with_two_leaders_of_one_term") >= 1
-    assert fact("lost_vote", "disk_kept_runs_with_two_leaders_of_one_term") == 0
-    assert result("lost_vote").clusters["disk_lost"].seed == facts["example_seed"]
+    assert facts["disk lost"]["two leaders of one term"] == "yes"
+    assert facts["disk kept"]["two leaders of one term"] == "no"
+    assert fact("lost_vote", "disk lost", "runs with two leaders of one term") >= 1
+    assert fact("lost_vote", "disk kept", "runs with two leaders of one term") == 0
+    assert result("lost_vote").clusters["disk lost"].seed == facts["disk lost"]["example seed"]
 
 
 # --- a partition's leader -------------------------------------------------------------------------
@@ -398,9 +403,8 @@ def test_every_case_has_a_kind_a_question_and_a_source() -> None:
 def test_a_result_prints_its_facts_and_is_reproducible(name: str) -> None:
     found = result(name)
     text = str(found)
-    for label, value in found.facts.items():
-        assert label in text
-        assert shown(value) in text
+    for label, row in found.facts.items():
+        assert " ".join([label, *map(shown, row.values())]) in " ".join(text.split())
     assert found.case.title in text
     assert "seed 1" in text
     assert found.clusters
@@ -482,7 +486,7 @@ def test_the_command_runs_a_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     monkeypatch.setenv("MPLBACKEND", "Agg")
     picture = tmp_path / "herd.png"
     text = call("herd", "--plot", str(picture)).output
-    assert "watch_leader_9_nodes_woken" in text
+    assert "9 nodes watch the leader" in text
     assert picture.read_bytes().startswith(b"\x89PNG")
     reported = json.loads(call("lost_vote", "--seed", "1", "--runs", str(RUNS), "--json").output)
     assert (reported["case"], reported["seed"], reported["runs"]) == ("lost_vote", 1, RUNS)

@@ -239,7 +239,9 @@ def test_a_space_time_diagram_has_axis_labels_a_caption_and_no_legend() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "verdict"), [("none", "accepted"), ("token", "refused")])
 def test_a_stale_write_is_the_only_coloured_arrow(name: str, verdict: str) -> None:
-    trace = el.classroom.cases["paused_leader"].run(runs=1).clusters[f"lease_{name}"].trace
+    trace = (
+        el.classroom.cases["paused_leader"].run(runs=1).clusters[f"lease, fencing: {name}"].trace
+    )
     ax = trace.plot(start_ms=750)
     sign = "stale" if verdict == "accepted" else "fenced"
     assert arrows(ax, "stale") == (verdict == "accepted")

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from electionlab._util.call_errors import explained
-from electionlab._util.text import wrapped
+from electionlab._util.text import aligned, wrapped
 from electionlab._util.validation import Named, whole_number
 from electionlab.classroom.case_studies.panels import Panel
 from electionlab.cluster.cluster import Cluster
@@ -22,10 +23,13 @@ if TYPE_CHECKING:
     from electionlab.plot.sizes import Size
 
 _LINE_WIDTH = 100
+_HEADING_WIDTH = 13
 T = TypeVar("T")
 
 
 Fact = int | float | str
+#: Measured values, by the setup and then by what was measured.
+Facts = dict[str, dict[str, Fact]]
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -33,19 +37,19 @@ class Findings:
     """The measurements, example runs and plot panels that a case study produces.
 
     Attributes:
-        facts: The measured values in display order. Each name includes its unit.
+        facts: The measured values, as ``facts[setup][measure]``. A measure names its unit.
         clusters: The example runs, by label.
         panels: The panels of the figure, top to bottom.
     """
 
-    facts: dict[str, Fact]
+    facts: Facts
     clusters: dict[str, Cluster]
     panels: tuple[Panel, ...]
 
 
-def findings(facts: dict[str, Fact], clusters: dict[str, Cluster], *panels: Panel) -> Findings:
+def findings(facts: Facts, clusters: dict[str, Cluster], *panels: Panel) -> Findings:
     """Bundles a case study's measured values, example runs and plot panels as `Findings`."""
-    return Findings(facts=facts, clusters=clusters, panels=panels)
+    return Findings(facts=dict(facts), clusters=clusters, panels=panels)
 
 
 @explained
@@ -57,7 +61,7 @@ class CaseResult:
         case: The case.
         seed: The seed of the example runs. Statistics use this seed and the following ones.
         runs: The number of runs behind each statistic.
-        facts: The measured values in display order. Each name includes its unit.
+        facts: The measured values, as ``facts[setup][measure]``. A measure names its unit.
         clusters: The example runs, by label.
         panels: What `plot` draws, top to bottom.
     """
@@ -65,7 +69,7 @@ class CaseResult:
     case: Case
     seed: int
     runs: int
-    facts: dict[str, Fact]
+    facts: Facts
     clusters: dict[str, Cluster]
     panels: tuple[Panel, ...]
 
@@ -86,16 +90,24 @@ class CaseResult:
 
         return plot_panels(self, ax=ax, size=size)
 
+    def facts_text(self) -> str:
+        """Returns `facts` as a table with a row for each setup, or several if measures differ."""
+        tables = []
+        for names, setups in itertools.groupby(self.facts, lambda setup: list(self.facts[setup])):
+            headings = (wrapped(name, _HEADING_WIDTH) for name in ["", *names])
+            rows = [[setup, *map(shown, self.facts[setup].values())] for setup in setups]
+            tables.append(aligned([*itertools.zip_longest(*headings, fillvalue=""), *rows]))
+        return "\n\n".join(tables)
+
     def __str__(self) -> str:
-        wide = max(len(name) for name in self.facts)
         lines = [f"{self.case.title} (seed {self.seed}, rates over {self.runs} runs)", ""]
         lines += [
             *wrapped(self.case.question, _LINE_WIDTH),
             "",
             *wrapped(self.case.story, _LINE_WIDTH),
             "",
+            self.facts_text(),
         ]
-        lines += [f"  {name:<{wide}}  {shown(value)}" for name, value in self.facts.items()]
         return "\n".join([*lines, "", *wrapped(f"Source: {self.case.source}", _LINE_WIDTH)])
 
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from electionlab import actions
 from electionlab.classroom.case_studies.case import (
-    Fact,
+    Facts,
     Findings,
     case,
     count,
@@ -58,8 +59,8 @@ _PARTITION_SETUPS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
     "bully": ("bully", (1, 2), {}),
     "ring": ("ring", (1, 2), {}),
     "raft": ("raft", (1, 2), {}),
-    "raft_old_leader_in_minority": ("raft", (1, 5), {}),
-    "raft_check_quorum": ("raft", (1, 5), {"check_quorum": True}),
+    "raft, old leader in minority": ("raft", (1, 5), {}),
+    "raft, the same with CheckQuorum": ("raft", (1, 5), {"check_quorum": True}),
 }
 
 
@@ -78,7 +79,7 @@ _PARTITION_SETUPS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
     section 5.2
 """)
 def _play_split_brain(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     for label, (name, minority, options) in _PARTITION_SETUPS.items():
         clusters[label] = _run_partition(name, seed, minority, **options)
@@ -92,8 +93,8 @@ def _play_split_brain(seed: int, runs: int) -> Findings:
             record=False,
             **options,
         )
-        facts[f"{label}_runs_where_minority_elected"] = int(found["elected"].sum())
-        facts[f"{label}_two_leaders_median_ms"] = median(found["two_ms"])
+        facts[label]["runs where minority elected"] = int(found["elected"].sum())
+        facts[label]["two leaders, median (ms)"] = median(found["two_ms"])
     return findings(
         facts,
         clusters,
@@ -103,11 +104,11 @@ def _play_split_brain(seed: int, runs: int) -> Findings:
         ),
         Timeline(
             title="Raft: an old leader in the minority keeps leading in its old term",
-            cluster="raft_old_leader_in_minority",
+            cluster="raft, old leader in minority",
         ),
         Timeline(
             title="Raft with CheckQuorum: the old leader steps down by itself",
-            cluster="raft_check_quorum",
+            cluster="raft, the same with CheckQuorum",
         ),
     )
 
@@ -137,14 +138,14 @@ def _run_rejoining_node(seed: int, options: Mapping[str, Any], *, record: bool =
     Source: Ongaro's thesis, 2014, section 9.6
 """)
 def _play_rejoining(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
-    for label, options in (("plain", {}), ("pre_vote", {"pre_vote": True})):
+    for label, options in (("plain", {}), ("PreVote", {"pre_vote": True})):
         cluster = clusters[label] = _run_rejoining_node(seed, options)
-        facts[f"{label}_highest_term"] = max(node.epoch for node in cluster.nodes.values())
-        facts[f"{label}_leader_changes"] = cluster.metrics["leader_changes"]
-        facts[f"{label}_no_leader_ms"] = cluster.metrics["no_leader_ms"]
-        facts[f"{label}_runs_with_the_leader_unseated"] = count(
+        facts[label]["highest term"] = max(node.epoch for node in cluster.nodes.values())
+        facts[label]["leader changes"] = cluster.metrics["leader_changes"]
+        facts[label]["no leader (ms)"] = cluster.metrics["no_leader_ms"]
+        facts[label]["runs with the leader unseated"] = count(
             seed,
             runs,
             _run_rejoining_node,
@@ -157,7 +158,7 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
         clusters,
         Timeline(title="Node 5 rejoins with a high term and unseats the leader", cluster="plain"),
         Timeline(
-            title="With PreVote, node 5 keeps its term and the leader stays", cluster="pre_vote"
+            title="With PreVote, node 5 keeps its term and the leader stays", cluster="PreVote"
         ),
     )
 
@@ -203,7 +204,7 @@ def _measure_partial_network(
     a majority acknowledges the leader. The final state alone would hide the problems.
     """
     runs = min(runs, _MAX_RUNS)
-    facts: dict[str, Fact] = {"runs_of_medians": runs}
+    facts: Facts = defaultdict(dict)
     clusters = {}
     for label, options in variants.items():
         found = measure(
@@ -215,21 +216,22 @@ def _measure_partial_network(
             **how,
         )
         cluster = clusters[label] = _run_partial_network(seed, options=options, **how)
-        facts[f"{label}_leaderships"] = cluster.metrics["leaderships"]
-        facts[f"{label}_leaderships_median"] = median(found["led"])
-        facts[f"{label}_acknowledged_percent"] = round(100 * float(found["share"][0]), 1)
-        facts[f"{label}_acknowledged_median_percent"] = round(median(100 * found["share"]), 1)
-        facts[f"{label}_leads_at_the_end"] = cluster.leader or "nobody"
+        facts[label]["leaderships"] = cluster.metrics["leaderships"]
+        facts[label]["leaderships, median"] = median(found["led"])
+        facts[label]["acknowledged (%)"] = round(100 * float(found["share"][0]), 1)
+        facts[label]["acknowledged, median (%)"] = round(median(100 * found["share"]), 1)
+        facts[label]["leads at the end"] = cluster.leader or "nobody"
+        facts[label]["runs of the medians"] = runs
     panels: list[Panel] = [
         Timeline(title=title, cluster=label, end_ms=end_ms) for label, title in titles.items()
     ]
-    return Findings(facts=facts, clusters=clusters, panels=tuple(panels))
+    return findings(facts, clusters, *panels)
 
 
 _RAFT_VARIANTS: dict[str, dict[str, Any]] = {
     "plain": {},
-    "pre_vote": {"pre_vote": True},
-    "pre_vote_check_quorum": _PRE_VOTE_AND_CHECK_QUORUM,
+    "PreVote": {"pre_vote": True},
+    "PreVote, CheckQuorum": _PRE_VOTE_AND_CHECK_QUORUM,
 }
 
 
@@ -252,8 +254,8 @@ def _play_deadlock(seed: int, runs: int) -> Findings:
         runs,
         _RAFT_VARIANTS,
         {
-            "pre_vote": "With PreVote alone, node 2 hears the leader and blocks every election",
-            "pre_vote_check_quorum": "With CheckQuorum, the leader steps down and is replaced",
+            "PreVote": "With PreVote alone, node 2 hears the leader and blocks every election",
+            "PreVote, CheckQuorum": "With CheckQuorum, the leader steps down and is replaced",
         },
         2_000.0,
         cuts=[([4], [1, 3])],
@@ -282,7 +284,7 @@ def _play_partial(seed: int, runs: int) -> Findings:
         _RAFT_VARIANTS,
         {
             "plain": "In plain Raft, leaders come and go",
-            "pre_vote_check_quorum": "PreVote and CheckQuorum: the leader stays",
+            "PreVote, CheckQuorum": "PreVote and CheckQuorum: the leader stays",
         },
         4_000.0,
         cuts=[([4], [1, 3, 5]), ([5], [1, 2, 4])],
@@ -309,7 +311,7 @@ def _play_chained(seed: int, runs: int) -> Findings:
         _RAFT_VARIANTS,
         {
             "plain": "In the chain 2 - 1 - 3, the two ends unseat each other forever",
-            "pre_vote_check_quorum": "With PreVote, node 1 refuses and the leader stays",
+            "PreVote, CheckQuorum": "With PreVote, node 1 refuses and the leader stays",
         },
         2_000.0,
         cuts=[([2], [3])],
@@ -336,8 +338,8 @@ def _play_quorum_loss(seed: int, runs: int) -> Findings:
         runs,
         _RAFT_VARIANTS,
         {
-            "pre_vote": "With PreVote alone, node 3 stays leader although it reaches only node 1",
-            "pre_vote_check_quorum": "With CheckQuorum, node 3 steps down and node 1 takes over",
+            "PreVote": "With PreVote alone, node 3 stays leader although it reaches only node 1",
+            "PreVote, CheckQuorum": "With CheckQuorum, node 3 steps down and node 1 takes over",
         },
         2_000.0,
         cuts=[([2], [3, 4, 5]), ([3], [4, 5]), ([4], [5])],
@@ -362,13 +364,13 @@ def _play_constrained(seed: int, runs: int) -> Findings:
         seed,
         runs,
         {
-            "old_log": old_log,
-            "old_log_pre_vote_check_quorum": {**old_log, **_PRE_VOTE_AND_CHECK_QUORUM},
-            "equal_logs_pre_vote_check_quorum": _PRE_VOTE_AND_CHECK_QUORUM,
+            "old log": old_log,
+            "old log, PreVote, CheckQuorum": {**old_log, **_PRE_VOTE_AND_CHECK_QUORUM},
+            "equal logs, PreVote, CheckQuorum": _PRE_VOTE_AND_CHECK_QUORUM,
         },
         {
-            "old_log_pre_vote_check_quorum": "Node 1's log is old, so no new leader is elected",
-            "equal_logs_pre_vote_check_quorum": "With equal logs node 1 is elected",
+            "old log, PreVote, CheckQuorum": "Node 1's log is old, so no new leader is elected",
+            "equal logs, PreVote, CheckQuorum": "With equal logs node 1 is elected",
         },
         2_000.0,
         leader=3,
@@ -421,16 +423,16 @@ _PAUSE_SETUPS = (
     Source: Gray and Cheriton, Leases, SOSP 1989; Burrows, Chubby, OSDI 2006, section 2.4
 """)
 def _play_paused(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     for name, fencing in _PAUSE_SETUPS:
-        label = f"{name}_{fencing}"
+        label = f"{name}, fencing: {fencing}"
         # The example run should show a stale write, so the leader must pause in the middle of a
         # job. `_seed_with_pause_mid_job` finds a seed for which that happens.
         clusters[label] = _paused_leader(name, fencing, _seed_with_pause_mid_job(name, seed))
-        facts[f"{label}_example_seed"] = clusters[label].seed
-        facts[f"{label}_stale_writes"] = _count_stale_writes(clusters[label])
-        facts[f"{label}_runs_with_a_stale_write"] = count(
+        facts[label]["example seed"] = clusters[label].seed
+        facts[label]["stale writes"] = _count_stale_writes(clusters[label])
+        facts[label]["runs with a stale write"] = count(
             seed,
             runs,
             _paused_leader,
@@ -445,14 +447,14 @@ def _play_paused(seed: int, runs: int) -> Findings:
         clusters,
         Timeline(
             title="Without fencing, node 1 wakes up and its stale write is accepted",
-            cluster="lease_none",
+            cluster="lease, fencing: none",
             start_ms=750.0,
             messages=True,
             kinds=kinds,
         ),
         Timeline(
             title="With fencing tokens, the resource refuses the same write",
-            cluster="lease_token",
+            cluster="lease, fencing: token",
             start_ms=750.0,
             messages=True,
             kinds=kinds,
@@ -462,7 +464,9 @@ def _play_paused(seed: int, runs: int) -> Findings:
             quantity=f"runs with a stale write, of {runs}",
             values={
                 "measured": {
-                    f"{name}, {fencing}": float(facts[f"{name}_{fencing}_runs_with_a_stale_write"])
+                    f"{name}, {fencing}": float(
+                        facts[f"{name}, fencing: {fencing}"]["runs with a stale write"]
+                    )
                     for name, fencing in _PAUSE_SETUPS
                 }
             },
@@ -526,15 +530,16 @@ def _run_drifting_lease(seed: int, believed_ppm: int, ppm: int) -> Cluster:
     Source: Gray and Cheriton, Leases, SOSP 1989
 """)
 def _play_drift(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     for ppm in (1_000, 10_000, 50_000):
         rho = ppm / 1e6
         blind, knowing = _run_drifting_lease(seed, 0, ppm), _run_drifting_lease(seed, ppm, ppm)
         clusters |= {f"unaware_{ppm}_ppm": blind, f"aware_{ppm}_ppm": knowing}
-        facts[f"unaware_{ppm}_ppm_two_holders_ms"] = blind.metrics["split_brain_ms"]
-        facts[f"at_most_by_the_formula_{ppm}_ppm_ms"] = round(2 * rho * 1e4 / (1 - rho**2), 3)
-        facts[f"aware_{ppm}_ppm_two_holders_ms"] = knowing.metrics["split_brain_ms"]
+        row = facts[f"drift of {ppm} ppm"]
+        row["two holders if ignored (ms)"] = blind.metrics["split_brain_ms"]
+        row["bound by the formula (ms)"] = round(2 * rho * 1e4 / (1 - rho**2), 3)
+        row["two holders if allowed for (ms)"] = knowing.metrics["split_brain_ms"]
     return findings(
         facts,
         clusters,
@@ -578,7 +583,7 @@ def _run_herd(nodes: int, watch: str, seed: int) -> tuple[Cluster, dict[str, int
     Source: Hunt et al., ZooKeeper, USENIX ATC 2010, section 2.4
 """)
 def _play_herd(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     woken: dict[str, dict[str, float]] = {"leader": {}, "predecessor": {}}
     for nodes in (5, 9, 33):
@@ -586,8 +591,8 @@ def _play_herd(seed: int, runs: int) -> Findings:
             cluster, counts = _run_herd(nodes, watch, seed)
             clusters[f"{watch}_{nodes}_nodes"] = cluster
             series[f"{nodes} nodes"] = counts["woken"]
-            facts[f"watch_{watch}_{nodes}_nodes_woken"] = counts["woken"]
-            facts[f"watch_{watch}_{nodes}_nodes_requests"] = counts["requests"]
+            facts[f"{nodes} nodes watch the {watch}"]["woken"] = counts["woken"]
+            facts[f"{nodes} nodes watch the {watch}"]["requests"] = counts["requests"]
     kinds = ["WatchEvent", "GetChildren", "Exists", "Reply"]
     return findings(
         facts,
@@ -644,10 +649,10 @@ def _run_duel(backoff: float | tuple[float, float], seed: int, *, record: bool =
     Source: Lamport, Paxos Made Simple, 2001, section 2.4; Fischer, Lynch and Paterson 1985
 """)
 def _play_duel(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     times: dict[str, list[float]] = {}
-    for label, backoff in (("no_back_off", 0.0), ("random_back_off", (0.0, 50.0))):
+    for label, backoff in (("no backoff", 0.0), ("random backoff", (0.0, 50.0))):
         clusters[label] = _run_duel(backoff, seed)
         firsts = measure(
             seed,
@@ -659,23 +664,23 @@ def _play_duel(seed: int, runs: int) -> Findings:
         )["ms"]
         times[label] = firsts.tolist()
         decided = [first for first in times[label] if not math.isnan(first)]
-        facts[f"{label}_ballots"] = clusters[label].metrics["epochs_with_candidates"]
-        facts[f"{label}_runs_decided"] = len(decided)
+        facts[label]["ballots"] = clusters[label].metrics["epochs_with_candidates"]
+        facts[label]["runs decided"] = len(decided)
         # A run that has not decided counts as the slowest.
         typical = median([math.inf if math.isnan(first) else first for first in times[label]])
-        facts[f"{label}_decided_median_ms"] = "never" if math.isinf(typical) else typical
+        facts[label]["decided, median (ms)"] = "never" if math.isinf(typical) else typical
     return findings(
         facts,
         clusters,
         Timeline(
             title="Without backoff, the proposers outbid each other forever",
-            cluster="no_back_off",
+            cluster="no backoff",
             end_ms=150.0,
             messages=True,
         ),
         Timeline(
             title="With a random backoff, one proposer has time to finish",
-            cluster="random_back_off",
+            cluster="random backoff",
             messages=True,
         ),
         Shares(
@@ -725,31 +730,31 @@ def _seed_with_lost_vote(seed: int) -> int:
     Source: Ongaro and Ousterhout 2014, Figure 2 (persistent state)
 """)
 def _play_lost_vote(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     example_seed = _seed_with_lost_vote(seed)
     clusters = {}
-    for label, lose_disk in (("disk_kept", False), ("disk_lost", True)):
+    for label, lose_disk in (("disk kept", False), ("disk lost", True)):
         clusters[label] = _voter_restart(lose_disk, example_seed)
-        facts[f"{label}_two_leaders_of_one_term"] = (
+        facts[label]["two leaders of one term"] = (
             "yes" if _two_leaders_in_one_term(clusters[label]) else "no"
         )
-        facts[f"{label}_runs_with_two_leaders_of_one_term"] = count(
+        facts[label]["runs with two leaders of one term"] = count(
             seed, runs, _voter_restart, _two_leaders_in_one_term, lose_disk=lose_disk, record=False
         )
-    facts["example_seed"] = example_seed
+        facts[label]["example seed"] = example_seed
     return findings(
         facts,
         clusters,
         Timeline(
             title="A node that loses its disk votes twice, so two nodes lead one term",
-            cluster="disk_lost",
+            cluster="disk lost",
             start_ms=140.0,
             end_ms=230.0,
             messages=True,
         ),
         Timeline(
             title="A node that keeps its disk refuses the second candidate",
-            cluster="disk_kept",
+            cluster="disk kept",
             start_ms=140.0,
             end_ms=230.0,
             messages=True,

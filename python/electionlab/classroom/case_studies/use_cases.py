@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from electionlab import actions
 from electionlab.classroom.case_studies.case import (
-    Fact,
+    Facts,
     Findings,
     case,
     count,
@@ -83,17 +84,17 @@ def _resource_counts(cluster: Cluster) -> Mapping[str, Any]:
     Source: Gray and Cheriton, Leases, SOSP 1989; Burrows, Chubby, OSDI 2006, section 2.4
 """)
 def _play_database(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters = {}
     for name, fencing in _FENCING_SETUPS:
-        label = f"{name}_{fencing}"
+        label = f"{name}, fencing: {fencing}"
         clusters[label] = _two_primaries(name, fencing, seed)
         work = _resource_counts(clusters[label])
-        facts[f"{label}_two_primaries_ms"] = clusters[label].metrics["split_brain_ms"]
-        facts[f"{label}_writes_of_an_old_primary"] = work["stale"]
-        facts[f"{label}_writes_overwritten"] = work["repeated"]
-        facts[f"{label}_writes_refused"] = work["refused"]
-        facts[f"{label}_damaged_runs"] = count(
+        facts[label]["two primaries (ms)"] = clusters[label].metrics["split_brain_ms"]
+        facts[label]["writes of an old primary"] = work["stale"]
+        facts[label]["writes overwritten"] = work["repeated"]
+        facts[label]["writes refused"] = work["refused"]
+        facts[label]["damaged runs"] = count(
             seed,
             runs,
             _two_primaries,
@@ -102,7 +103,9 @@ def _play_database(seed: int, runs: int) -> Findings:
             fencing=fencing,
             record=False,
         )
-    both_ms = min((at for at, _ in split_brain_spans(clusters["raft_token"].trace)), default=200.0)
+    both_ms = min(
+        (at for at, _ in split_brain_spans(clusters["raft, fencing: token"].trace)), default=200.0
+    )
     writes: dict[str, Any] = {
         "start_ms": both_ms - 40,
         "end_ms": both_ms + 110,
@@ -114,24 +117,24 @@ def _play_database(seed: int, runs: int) -> Findings:
         clusters,
         Timeline(
             title="Raft without fencing: the old primary keeps writing to the storage",
-            cluster="raft_none",
+            cluster="raft, fencing: none",
             **writes,
         ),
         Timeline(
             title="Raft with fencing tokens: two nodes still lead, but only one can write",
-            cluster="raft_token",
+            cluster="raft, fencing: token",
             **writes,
         ),
         Timeline(
             title="Lease: the old primary stops by itself before the next one begins",
-            cluster="lease_none",
+            cluster="lease, fencing: none",
         ),
         Bars(
             title="Writes are lost unless the old primary is fenced or stops by itself",
             quantity="writes overwritten",
             values={
                 "measured": {
-                    f"{n}, {f}": float(_resource_counts(clusters[f"{n}_{f}"])["repeated"])
+                    f"{n}, {f}": float(_resource_counts(clusters[f"{n}, fencing: {f}"])["repeated"])
                     for n, f in _FENCING_SETUPS
                 }
             },
@@ -172,11 +175,11 @@ def _run_scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -
     Source: Burrows, Chubby, OSDI 2006, section 2.4 (sequencers)
 """)
 def _play_scheduler(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters = {}
     for name in ("raft", "lease"):
         for fencing in ("none", "token"):
-            label = f"{name}_{fencing}"
+            label = f"{name}, fencing: {fencing}"
             clusters[label] = _run_scheduler(name, fencing, seed)
             found = measure(
                 seed,
@@ -189,20 +192,23 @@ def _play_scheduler(seed: int, runs: int) -> Findings:
                 fencing=fencing,
                 record=False,
             )
-            facts[f"{label}_jobs_done_median"] = median(found["next_job"] - 1)
-            facts[f"{label}_runs_with_a_job_done_twice"] = int((found["repeated"] > 0).sum())
-            facts[f"{label}_jobs_done_twice"] = int(found["repeated"].sum())
-            facts[f"{label}_results_turned_away"] = int(found["refused"].sum())
+            facts[label]["jobs done, median"] = median(found["next_job"] - 1)
+            facts[label]["runs with a job done twice"] = int((found["repeated"] > 0).sum())
+            facts[label]["jobs done twice"] = int(found["repeated"].sum())
+            facts[label]["results turned away"] = int(found["refused"].sum())
     twice = {
         fencing: {
-            name: float(facts[f"{name}_{fencing}_jobs_done_twice"]) for name in ("raft", "lease")
+            name: float(facts[f"{name}, fencing: {fencing}"]["jobs done twice"])
+            for name in ("raft", "lease")
         }
         for fencing in ("none", "token")
     }
     return findings(
         facts,
         clusters,
-        Timeline(title="Each paused leader is replaced before it wakes up", cluster="raft_none"),
+        Timeline(
+            title="Each paused leader is replaced before it wakes up", cluster="raft, fencing: none"
+        ),
         Bars(
             title=f"Fencing tokens keep duplicate results out ({runs} runs)",
             quantity="jobs done twice",
@@ -331,10 +337,10 @@ def _last_in_sync_dies(unclean: bool, seed: int) -> _Brokers:
     Source: Apache Kafka before KRaft, KafkaController and PartitionStateMachine
 """)
 def _play_kafka(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     held: dict[str, dict[str, list[tuple[float, float, str]]]] = {}
-    for label, broker in (("partition_leader_dies", 2), ("controller_dies", 1)):
+    for label, broker in (("partition leader dies", 2), ("controller dies", 1)):
         brokers = _broker_dies(broker, seed)
         clusters[label] = brokers.cluster
         held[label] = brokers.held
@@ -346,31 +352,31 @@ def _play_kafka(seed: int, runs: int) -> Findings:
             broker=broker,
             record=False,
         )
-        facts[f"{label}_controllers_elected"] = brokers.cluster.metrics["leader_changes"]
-        facts[f"{label}_partition_leaders_chosen"] = brokers.chosen
-        facts[f"{label}_partition_offline_median_ms"] = median(offline["ms"])
+        facts[label]["controllers elected"] = brokers.cluster.metrics["leader_changes"]
+        facts[label]["partition leaders chosen"] = brokers.chosen
+        facts[label]["partition offline, median (ms)"] = median(offline["ms"])
     for label, unclean in (("clean", False), ("unclean", True)):
         brokers = _last_in_sync_dies(unclean, seed)
         clusters[label] = brokers.cluster
         partition = brokers.partitions[0]
-        facts[f"{label}_partition_offline_ms"] = brokers.offline_ms[0]
-        facts[f"{label}_acknowledged_records_lost"] = partition.lost
-        facts[f"{label}_controllers_elected"] = brokers.cluster.metrics["leader_changes"]
+        facts[label]["partition offline (ms)"] = brokers.offline_ms[0]
+        facts[label]["acknowledged records lost"] = partition.lost
+        facts[label]["controllers elected"] = brokers.cluster.metrics["leader_changes"]
     choices = {"clean": "clean choice", "unclean": "unclean choice"}
     offline_bars, lost_bars = (
-        {"measured": {name: float(facts[f"{label}_{fact}"]) for label, name in choices.items()}}
-        for fact in ("partition_offline_ms", "acknowledged_records_lost")
+        {"measured": {name: float(facts[label][fact]) for label, name in choices.items()}}
+        for fact in ("partition offline (ms)", "acknowledged records lost")
     )
     return findings(
         facts,
         clusters,
         Holders(
             title="A partition's leader crashes, and the controller appoints the next one",
-            lanes=held["partition_leader_dies"],
+            lanes=held["partition leader dies"],
         ),
         Holders(
             title="The controller crashes, so the brokers must first elect a new one",
-            lanes=held["controller_dies"],
+            lanes=held["controller dies"],
         ),
         Bars(
             title="If the last in-sync replica crashes, a clean choice waits for it to return",
@@ -409,10 +415,10 @@ def _resource_manager(
 
 
 _YARN_SETUPS: dict[str, dict[str, Any]] = {
-    "lock_only": {"everybody": False, "flavour": "kafka"},
+    "lock only": {"everybody": False, "flavour": "kafka"},
     "breadcrumb": {"everybody": False, "flavour": "yarn"},
-    "unreachable_goes_on": {"everybody": True, "flavour": "yarn", "unfenced": "goes_on"},
-    "unreachable_gives_up": {"everybody": True, "flavour": "yarn", "unfenced": "gives_up"},
+    "unreachable, goes on": {"everybody": True, "flavour": "yarn", "unfenced": "goes_on"},
+    "unreachable, gives up": {"everybody": True, "flavour": "yarn", "unfenced": "gives_up"},
 }
 
 
@@ -431,12 +437,12 @@ _YARN_SETUPS: dict[str, dict[str, Any]] = {
     Source: Apache Hadoop, org.apache.hadoop.ha.ActiveStandbyElector
 """)
 def _play_yarn(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters = {}
     for label, how in _YARN_SETUPS.items():
         cluster = clusters[label] = _resource_manager(seed, **how)
-        facts[f"{label}_two_active_ms"] = cluster.metrics["split_brain_ms"]
-        facts[f"{label}_runs_with_two_active"] = count(
+        facts[label]["two active (ms)"] = cluster.metrics["split_brain_ms"]
+        facts[label]["runs with two active"] = count(
             seed,
             runs,
             _resource_manager,
@@ -444,13 +450,13 @@ def _play_yarn(seed: int, runs: int) -> Findings:
             record=False,
             **how,
         )
-        facts[f"{label}_took_over"] = "yes" if cluster.metrics["leader_changes"] else "no"
+        facts[label]["took over"] = "yes" if cluster.metrics["leader_changes"] else "no"
     return findings(
         facts,
         clusters,
         Timeline(
             title="With only a lock, node 1 stays active alongside its successor",
-            cluster="lock_only",
+            cluster="lock only",
         ),
         Timeline(
             title="With the breadcrumb, the successor stops node 1 before it takes over",
@@ -458,7 +464,7 @@ def _play_yarn(seed: int, runs: int) -> Findings:
         ),
         Timeline(
             title="If node 1 is unreachable and the successor goes ahead, both are active",
-            cluster="unreachable_goes_on",
+            cluster="unreachable, goes on",
         ),
     )
 
@@ -525,14 +531,14 @@ def _stale_reads(reads: str, seed: int) -> dict[str, int]:
     Source: Burrows, Chubby, OSDI 2006; Ongaro's thesis, 2014, section 6.4 (reads)
 """)
 def _play_configuration(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters = {}
-    for label, fencing in (("any_write", "none"), ("compare_epoch", "token")):
+    for label, fencing in (("any write", "none"), ("compare epoch", "token")):
         clusters[label] = _two_primaries("raft", fencing, seed)
         times, older_ms = _count_stale_overwrites(clusters[label])
-        facts[f"{label}_configuration_went_back_times"] = times
-        facts[f"{label}_readers_saw_an_older_leaders_ms"] = round(older_ms, 3)
-        facts[f"{label}_runs_that_went_back"] = count(
+        facts[label]["times the configuration went back"] = times
+        facts[label]["older configuration visible (ms)"] = round(older_ms, 3)
+        facts[label]["runs that went back"] = count(
             seed,
             runs,
             _two_primaries,
@@ -544,16 +550,16 @@ def _play_configuration(seed: int, runs: int) -> Findings:
     for reads in ("unchecked", "lease", "confirmed"):
         found = measure(seed, min(runs, 20), _stale_reads, dict, reads=reads)
         for what in ("answered", "stale"):
-            facts[f"reads_{reads}_from_the_old_leader_{what}"] = int(found[what].sum())
+            facts[f"{reads} reads"][f"{what} at the old leader"] = int(found[what].sum())
     older = {
-        label: float(facts[f"{label}_readers_saw_an_older_leaders_ms"])
-        for label in ("any_write", "compare_epoch")
+        label: float(facts[label]["older configuration visible (ms)"])
+        for label in ("any write", "compare epoch")
     }
     return findings(
         facts,
         clusters,
         Timeline(
-            title="Two leaders write one configuration, each in its own term", cluster="any_write"
+            title="Two leaders write one configuration, each in its own term", cluster="any write"
         ),
         Bars(
             title="Readers see an outdated configuration unless the store compares terms",
@@ -591,7 +597,7 @@ def _run_handover(to: int | None, seed: int, *, record: bool = True) -> Cluster:
     Source: Ongaro's thesis, 2014, section 3.10
 """)
 def _play_handover(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters, times = {}, {}
     for label, to in (("crash", None), ("handover", 4)):
         clusters[label] = _run_handover(to, seed)
@@ -603,8 +609,8 @@ def _play_handover(seed: int, runs: int) -> Findings:
             to=to,
             record=False,
         )["ms"].tolist()
-        facts[f"{label}_no_leader_median_ms"] = median(times[label])
-        facts[f"{label}_no_leader_longest_ms"] = max(times[label])
+        facts[label]["no leader, median (ms)"] = median(times[label])
+        facts[label]["no leader, longest (ms)"] = max(times[label])
     return findings(
         facts,
         clusters,
@@ -656,8 +662,8 @@ def _run_raft_group(leader: int, groups: int, seed: int) -> Cluster:
 
 
 _LEADER_PLACEMENTS = {
-    "one_group": [1],
-    "all_on_one": [1] * _GROUPS,
+    "one group": [1],
+    "all on one": [1] * _GROUPS,
     "spread": list(range(1, _GROUPS + 1)),
 }
 
@@ -676,7 +682,7 @@ _LEADER_PLACEMENTS = {
     Source: NuRaft (priorities); CockroachDB and TiKV, one Raft group for each range or region
 """)
 def _play_bottleneck(seed: int, runs: int) -> Findings:
-    facts: dict[str, Fact] = {}
+    facts: Facts = defaultdict(dict)
     clusters: dict[str, Cluster] = {}
     shares: dict[str, dict[str, float]] = {}
     for label, leaders in _LEADER_PLACEMENTS.items():
@@ -689,18 +695,18 @@ def _play_bottleneck(seed: int, runs: int) -> Findings:
                 load[entry["node"]] += entry["sent"] + entry["delivered"]
         total = sum(load.values())
         shares[label] = {f"node {n}": round(100 * own / total, 3) for n, own in load.items()}
-        facts[f"{label}_jobs_done"] = sum(_resource_counts(g)["next_job"] - 1 for g in groups)
-        facts[f"{label}_messages_at_members"] = total
-        facts[f"{label}_busiest_node_percent"] = max(shares[label].values())
+        facts[label]["jobs done"] = sum(_resource_counts(g)["next_job"] - 1 for g in groups)
+        facts[label]["messages at members"] = total
+        facts[label]["busiest node (%)"] = max(shares[label].values())
         for group in groups:
             group.crash(1)
-        facts[f"{label}_groups_without_a_leader_after_a_crash"] = sum(
+        facts[label]["groups without a leader after a crash"] = sum(
             group.leader is None for group in groups
         )
         for group in groups:
             group.run(until=4_000.0)
         led = [group.leader for group in groups]
-        facts[f"{label}_most_led_by_one_afterwards"] = max(led.count(n) for n in set(led))
+        facts[label]["most led by one afterwards"] = max(led.count(n) for n in set(led))
         clusters |= {f"{label}_{g + 1}": group for g, group in enumerate(groups)}
     return findings(
         facts,
