@@ -137,6 +137,19 @@ void bind_trace(py::module_& m) {
     m.attr("row_kinds") = names_of<RowKind>();
     m.attr("drop_reasons") = names_of<DropReason>();
     m.attr("action_kinds") = names_of<ActionKind>();
+    m.def(
+        "actions_with",
+        [](const std::string& property) {
+            const auto wanted = value_named<ActionProperty>("property", property);
+            std::vector<std::string> names;
+            for (std::size_t i = 0; i < action_kinds; ++i) {
+                if (const auto kind = static_cast<ActionKind>(i); has_property(kind, wanted)) {
+                    names.emplace_back(enum_name(kind));
+                }
+            }
+            return names;
+        },
+        py::arg("property"), "The kinds of action that have a property, such as 'is_fault'.");
     m.attr("roles") = names_of<Role>();
 }
 

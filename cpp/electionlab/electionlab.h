@@ -51,6 +51,10 @@ Action isolate(const Node& node);
 Action cut(const Node& sender, const Node& receiver);
 /// Restores all links.
 Action heal();
+/// Makes a node act now as if its leader had timed out.
+Action start_election(const Node& node);
+/// Makes a leader leave in good order, by a handover or by releasing its lease or lock.
+Action resign(const Node& node = "leader");
 /// Gives the protocol a client's request, as in `command("leader", "Propose", {{"value", 7}})`.
 Action command(const Node& node, const std::string& name, const Value::Dict& fields = {});
 /// Schedules an action for a time that counts from the start of the run.

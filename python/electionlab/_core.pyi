@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -537,6 +537,10 @@ def action_times(experiment: dict[str, typing.Any], seed: typing.SupportsInt | t
     """
     Returns the actions of one trial of `run_trials` in order, as pairs of the time in ms and the index in the experiment's moments.
     """
+def actions_with(property: str) -> list[str]:
+    """
+    The kinds of action that have a property, such as 'is_fault'.
+    """
 def catalog() -> list[typing.Any]:
     """
     Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, invariants, properties.
@@ -683,11 +687,11 @@ def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsInd
         One read-only array per measure, with one entry per trial: mistakes and suspected_ms during the observation, and detection_ms after the crash (NaN if the node is still trusted at the horizon).
     """
 __version__: str = '0.1.0'
-action_kinds: list[typing.Any] = ['crash', 'restart', 'pause', 'resume', 'partition', 'cut', 'heal', 'set_link', 'set_clock', 'slow', 'set_disk', 'deliver', 'drop', 'duplicate', 'delay', 'fire', 'at', 'when', 'at_random', 'command', 'send', 'tick', 'set_timer', 'set_state', 'start', 'set_options', 'reseed']
+action_kinds: list[typing.Any] = ['crash', 'restart', 'pause', 'resume', 'partition', 'cut', 'heal', 'set_link', 'set_clock', 'slow', 'set_disk', 'deliver', 'drop', 'duplicate', 'delay', 'fire', 'at', 'when', 'at_random', 'command', 'send', 'tick', 'set_timer', 'set_state', 'start', 'set_options', 'reseed', 'start_election', 'resign']
 drop_reasons: list[typing.Any] = ['', 'loss', 'cut', 'receiver_down', 'sender_crashed', 'by_hand']
 max_nodes: int = 10000
 roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 'service']
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
-session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
+session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'partition', 'pause', 'resign', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'start_election', 'tick']
 signs: list[typing.Any] = ['beat', 'ack', 'ask', 'entries', 'yes', 'no', 'lead']
 trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'committed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'no_commit_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'event_count', 'old_leader', 'leader', 'measured', 'censored', 'violated']

@@ -38,6 +38,7 @@ __all__ = [
     "partition",
     "pause",
     "reseed",
+    "resign",
     "restart",
     "resume",
     "send",
@@ -49,6 +50,7 @@ __all__ = [
     "set_timer",
     "slow",
     "start",
+    "start_election",
     "tick",
     "when",
 ]
@@ -116,7 +118,7 @@ def _format_action(action: Mapping[str, Any]) -> str:
         kind, parts = "isolate", [_format_nodes(given["groups"][0])]
     elif kind == "partition":
         parts = [repr(group) for group in given["groups"]]
-    elif kind in ("deliver", "drop", "duplicate", "delay") and isinstance(given["message"], str):
+    elif kind in _core.actions_with("has_message") and isinstance(given["message"], str):
         by = [repr(given["by_ms"])] if kind == "delay" else []
         parts = [repr(given["message"]), *by, *_format_ends(action)]
     elif kind == "send":
@@ -538,6 +540,42 @@ def set_options(node: NodeLike, /, **options: Any) -> Action:
 
 
 @explained
+def start_election(node: NodeLike) -> Action:
+    """Makes a node act now as if its leader had timed out: ``start_election(2)``.
+
+    The timer ``protocol.facts["detection_timer"]`` expires. If the node then only waits again, as
+    with the presets of etcd and hashicorp/raft, its own time passes as in `tick` until it acts. The
+    other nodes keep their rules, so they may refuse the candidate.
+
+    Args:
+        node: The member that notices. It must be running, and must not lead.
+
+    Raises:
+        ValueError: From the cluster, if the node cannot start an election now, or if the protocol
+            has no such timer. A lease or a lock has none, because its service decides.
+    """
+    return _make_action("start_election", node=node)
+
+
+@explained
+def resign(node: NodeLike = "leader") -> Action:
+    """Makes a leader leave in good order. Its process keeps running.
+
+    The node gets the command ``protocol.facts["resign_command"]``, which the trace shows.
+    A Raft leader hands over to a live voter that it reaches. The holder of a lease or a lock
+    releases it, but `KubernetesLease` does so only with ``release_on_cancel=True``.
+
+    Args:
+        node: The leader.
+
+    Raises:
+        ValueError: From the cluster, if the node does not lead or has no successor to name, or if
+            the protocol has no such command, like Bully.
+    """
+    return _make_action("resign", node=node)
+
+
+@explained
 def fire(
     node: NodeLike | PendingEvent, timer: str = "", *, about: NodeLike | None = None
 ) -> Action:
@@ -553,6 +591,11 @@ def fire(
         if node.kind != "timer" or timer:
             raise ValueError(f"node={node!r}: must be a node and a timer's name, or a timer")
         return _make_action("fire", node=node.node, timer=node.timer, about=node.peer)
+    if not timer:
+        raise ValueError(
+            f"timer={timer!r}: must be a timer's name; start_election({node!r}) chooses the timer "
+            "by which a node notices a lost leader"
+        )
     return _make_action("fire", node=node, timer=timer, about=about)
 
 

@@ -394,10 +394,12 @@ class Runner {
             {"fire", "timer"},  {"set_timer", "timer"},    {"command", "command"},
             {"tick", "for_ms"}, {"slow", "processing_ms"}, {"set_disk", "write_delay_ms"},
             {"delay", "by_ms"}};
-        std::vector<std::string_view> positions{"node"};
-        for (const std::string_view of_message :
-             {"deliver", "drop", "duplicate", "delay", "send"}) {
-            positions[0] = action == of_message ? "message" : positions[0];
+        std::vector<std::string_view> positions{action == "send" ? "message" : "node"};
+        for (std::size_t i = 0; i < action_kinds; ++i) {
+            const auto kind = static_cast<ActionKind>(i);
+            if (action == enum_name(kind) && has_property(kind, ActionProperty::has_message)) {
+                positions[0] = "message";
+            }
         }
         for (const auto& [name, word] : second) {
             if (action == name) {

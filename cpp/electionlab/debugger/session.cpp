@@ -113,10 +113,15 @@ std::string label_in(const Value& mark, std::int64_t event) {
 }  // namespace
 
 std::vector<std::string> allowed_actions() {
-    return {"command",     "crash",     "cut",       "delay",     "deliver",   "drop",
-            "duplicate",   "fire",      "heal",      "isolate",   "partition", "pause",
-            "restart",     "resume",    "send",      "set_clock", "set_disk",  "set_link",
-            "set_options", "set_state", "set_timer", "slow",      "start",     "tick"};
+    std::vector<std::string> names{"isolate"};
+    for (std::size_t i = 0; i < action_kinds; ++i) {
+        if (const auto kind = static_cast<ActionKind>(i);
+            !has_property(kind, ActionProperty::is_for_scripts)) {
+            names.emplace_back(enum_name(kind));
+        }
+    }
+    std::ranges::sort(names);
+    return names;
 }
 
 // --- branches ------------------------------------------------------------------------------------

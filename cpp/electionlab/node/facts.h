@@ -47,7 +47,11 @@ struct Facts {
     std::string detection_timer{};
     /// The command by which a leader leaves in good order, if there is one.
     std::string resign_command{};
+    /// If that command names a successor in its field `to`, the nodes that it may name, best first.
+    std::vector<NodeId> successors{};
     Success success = Success::leader;
+    /// The option that each run replaces with a seed of its own, such as a ring's `shuffle`.
+    std::string drawn_option{};
 
     // The remaining fields let an experiment put a fault at a random phase of all timers.
 

@@ -16,7 +16,7 @@ struct HookNames {
         drawn, draw_range, initial_disk, empty_disk, warm_disk, invariants, properties,
         configuration, has_quorum, voting, why_no_leader, actors, topology, display, facts,
         decision, write_rules, symmetric, is_stale, is_epoch, logs_match, term_at;
-    int validate, prepare, warnings, cluster_wide, per_node, live;
+    int validate, derive, prepare, warnings, cluster_wide, per_node, live;
     int observe, describe, uses_random, uses_delays;
 };
 

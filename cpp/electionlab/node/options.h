@@ -7,6 +7,7 @@
 //         static void describe(Self& self, Visit&& option) {
 //             option("election_timeout_ms", self.election_timeout, "How long ... [ms]");
 //         }
+//         void derive(const Value& given);  // optional: fits the other options to those given
 //         void validate(NodeId nodes) const;          // optional: refuses wrong values
 //         std::vector<std::string> warnings() const;  // optional: about dubious values
 //         void prepare(NodeId nodes);   // optional: precomputes lookup tables
@@ -52,7 +53,7 @@ struct OptionInfo {
     /// The option's name, which includes its unit, as in election_timeout_ms.
     std::string name;
     /// The option's type, which is "range_ms", "timeout_ms", "timeouts_ms", "ms", "integer",
-    /// "number", "boolean", "choice", "list", "quorum" or "mutations".
+    /// "number", "boolean", "choice", "list", "seed", "quorum" or "mutations".
     std::string type;
     Value default_value;
     std::string doc;
@@ -242,6 +243,14 @@ std::vector<std::string> late_heartbeats(Duration interval, std::string_view nam
             ", so followers may suspect a leader that is alive"};
 }
 
+/// Sets an option to `value`, unless its `name` is among the `given` options.
+template <class T>
+void unless_given(const Value& given, std::string_view name, T& option, const T& value) {
+    if (given[name].is_null()) {
+        option = value;
+    }
+}
+
 /// Parses a dictionary of a protocol's options, and uses the defaults for missing options. Throws
 /// `InvalidArgument` for a malformed or unknown entry. This function does not apply the protocol's
 /// own rules, so the caller must call `validate` on the result.
@@ -256,6 +265,9 @@ EL_SMALL Options options_from_value(const Value& value) {
         }
     });
     in.finish();
+    if constexpr (requires { options.derive(value); }) {
+        options.derive(value);
+    }
     return options;
 }
 

@@ -283,7 +283,7 @@ FaultPlan read_plan(const Value& value, const ActionScope& scope) {
     plan.action =
         std::make_shared<const Action>(read_action(in.take("do"), scope, Targets::untriggered));
     const ActionKind kind = plan.action->kind;
-    if (kind == ActionKind::at || kind == ActionKind::when || kind == ActionKind::at_random) {
+    if (has_property(kind, ActionProperty::schedules)) {
         invalid("plan.do", std::string(enum_name(kind)), "a plan can only repeat plain actions");
     }
     if (const Value& interval = in.take("interval_ms"); !interval.is_null()) {
@@ -337,9 +337,7 @@ bool has_placeholder(const std::vector<std::vector<NodeId>>& groups) {
     });
 }
 
-bool has_links(ActionKind kind) {
-    return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
-}
+bool has_links(ActionKind kind) { return has_property(kind, ActionProperty::has_links); }
 
 // Reads an action's "sender" and "receiver" into `action.groups`. `send` needs both keys. An action
 // on a message in flight may omit either key. Every other action needs both keys or neither.
@@ -355,6 +353,33 @@ void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets tar
                    : read_nodes(end, scope, in.name(name), targets);
     };
     action.groups = {read(sender, "sender"), read(receiver, "receiver")};
+}
+
+// Refuses `start_election` or `resign` if it means nothing in the protocol.
+EL_SMALL void require_meaning(ActionKind kind, const ActionScope& scope) {
+    const ClusterOptions& cluster = scope.options;
+    const Facts facts = cluster.protocol != nullptr
+                            ? cluster.protocol->facts(cluster.options, cluster.members)
+                            : Facts{};
+    const bool resigns = kind == ActionKind::resign;
+    if (!(resigns ? facts.resign_command : facts.detection_timer).empty()) {
+        return;
+    }
+    const About& about = description_of(scope).about;
+    std::string why(about.base_name);
+    if (resigns) {
+        why += " has no command by which a leader leaves in good order (resign_command)";
+    } else {
+        why += " has no timer by which a member notices a lost leader (detection_timer)";
+    }
+    if (!about.fails_over) {
+        why += ", because it elects only once";
+    } else if (facts.resign_command.empty()) {
+        why += "; crash the leader instead";
+    } else {
+        why += "; let the leader resign, or crash it";
+    }
+    invalid("action", "'" + std::string(enum_name(kind)) + "'", why);
 }
 
 void read_specifics(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
@@ -407,6 +432,10 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
             break;
         case ActionKind::delay:
             action.duration = duration_from_ms(in.take("by_ms"), "delay.by_ms");
+            break;
+        case ActionKind::start_election:
+        case ActionKind::resign:
+            require_meaning(action.kind, scope);
             break;
         case ActionKind::fire:
             read_timer(action, in, scope);
@@ -540,28 +569,6 @@ NodeId node_from_value(const Value& value, const ActionScope& scope, const std::
 std::vector<NodeId> nodes_from_value(const Value& value, const ActionScope& scope,
                                      const std::string& name) {
     return read_nodes(value, scope, name, Targets::none);
-}
-
-bool Action::has_node() const {
-    switch (kind) {
-        case ActionKind::crash:
-        case ActionKind::restart:
-        case ActionKind::pause:
-        case ActionKind::resume:
-        case ActionKind::set_clock:
-        case ActionKind::slow:
-        case ActionKind::set_disk:
-        case ActionKind::fire:
-        case ActionKind::command:
-        case ActionKind::tick:
-        case ActionKind::set_timer:
-        case ActionKind::set_state:
-        case ActionKind::set_options:
-        case ActionKind::start:
-            return true;
-        default:
-            return false;
-    }
 }
 
 bool Action::is_unresolved() const {

@@ -60,10 +60,94 @@ enum class ActionKind : std::uint8_t {
     start,        ///< starts a node that has not started yet, now or after a delay
     set_options,  ///< changes some of the protocol's options for one node
     reseed,       ///< gives the rest of the run other random numbers
+    /// Makes a node notice a lost leader now, through `Facts::detection_timer`.
+    start_election,
+    /// Makes a leader leave in good order. It is executed as the command `Facts::resign_command`.
+    resign,
 };
 
 /// The number of action kinds.
-inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::reseed) + 1;
+inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::resign) + 1;
+
+/// The properties that a kind of action can have.
+enum class ActionProperty : std::uint8_t {
+    /// It harms a node, a link or a message.
+    is_fault,
+    /// It ends a fault.
+    is_repair,
+    /// It only schedules another action.
+    schedules,
+    /// It applies to one node.
+    has_node,
+    /// It applies to a message in flight.
+    has_message,
+    /// It names links by their senders and receivers.
+    has_links,
+    /// In a run with an initial leader, it waits until the nodes have started.
+    needs_running_nodes,
+    /// It finds nothing to act on before the first event.
+    needs_first_event,
+    /// It may change who reaches whom.
+    changes_links,
+    /// It cuts or restores links.
+    changes_cuts,
+    /// It changes a node's clock, processor or disk.
+    changes_machine,
+    /// It bypasses the protocol's rules, so a handler may meet an impossible state.
+    forges,
+    /// The debugger's page may not apply it.
+    is_for_scripts,
+};
+
+/// Returns the properties of a kind, one bit for each. The compiler rejects a kind without a row.
+constexpr unsigned action_properties(ActionKind kind) {
+    using enum ActionKind;
+    using enum ActionProperty;
+    const auto row = [](auto... all) { return ((1U << static_cast<unsigned>(all)) | ...); };
+    // clang-format off
+    switch (kind) {
+        case crash:          return row(is_fault, has_node, needs_running_nodes);
+        case restart:        return row(is_repair, has_node, needs_running_nodes,
+                                        needs_first_event);
+        case pause:          return row(is_fault, has_node, needs_running_nodes);
+        case resume:         return row(is_repair, has_node, needs_running_nodes,
+                                        needs_first_event);
+        case partition:      return row(is_fault, needs_running_nodes, changes_links, changes_cuts);
+        case cut:            return row(is_fault, has_links, needs_running_nodes, changes_links,
+                                        changes_cuts);
+        case heal:           return row(is_repair, has_links, needs_running_nodes, changes_links,
+                                        changes_cuts);
+        case set_link:       return row(is_fault, has_links, needs_running_nodes, changes_links);
+        case set_clock:      return row(is_fault, has_node, changes_machine);
+        case slow:           return row(is_fault, has_node, changes_machine);
+        case set_disk:       return row(is_fault, has_node, changes_machine);
+        case deliver:        return row(has_message, needs_first_event);
+        case drop:           return row(is_fault, has_message, needs_first_event);
+        case duplicate:      return row(is_fault, has_message, needs_first_event);
+        case delay:          return row(is_fault, has_message, needs_first_event);
+        case fire:           return row(has_node, needs_first_event);
+        case at:             return row(schedules, is_for_scripts);
+        case when:           return row(schedules, is_for_scripts);
+        case at_random:      return row(schedules, is_for_scripts);
+        case command:        return row(has_node, needs_running_nodes);
+        case send:           return row(needs_first_event, forges);
+        case tick:           return row(has_node, needs_first_event);
+        case set_timer:      return row(has_node, needs_first_event, forges);
+        case set_state:      return row(has_node, needs_first_event, forges);
+        case start:          return row(has_node);
+        case set_options:    return row(has_node);
+        case reseed:         return row(is_for_scripts);
+        case start_election: return row(has_node, needs_running_nodes, needs_first_event);
+        case resign:         return row(has_node, needs_running_nodes, needs_first_event);
+    }
+    // clang-format on
+    return 0;
+}
+
+constexpr bool has_property(ActionKind kind, ActionProperty property) {
+    return (action_properties(kind) >> static_cast<unsigned>(property) & 1U) != 0;
+}
+constexpr bool is_fault(ActionKind kind) { return has_property(kind, ActionProperty::is_fault); }
 
 /// Selects the node that an action applies to. A symbolic target, such as `leader`, is replaced
 /// with an actual node at the moment when the action is executed.
@@ -164,15 +248,14 @@ struct Action {
     std::uint64_t seed = 0;                 ///< the seed of a `reseed` action
 
     /// Whether the action applies to a single node.
-    [[nodiscard]] bool has_node() const;
+    [[nodiscard]] bool has_node() const { return has_property(kind, ActionProperty::has_node); }
     /// Whether the action applies to a message in flight.
     [[nodiscard]] bool has_message() const {
-        return kind >= ActionKind::deliver && kind <= ActionKind::delay;
+        return has_property(kind, ActionProperty::has_message);
     }
     /// Whether the action is a fault of a node or a link, a command, or aimed at a role.
     [[nodiscard]] bool needs_running_nodes() const {
-        return kind <= ActionKind::set_link || kind == ActionKind::command ||
-               target != Target::node;
+        return has_property(kind, ActionProperty::needs_running_nodes) || target != Target::node;
     }
     /// Completes a partition that has only one group, by adding all other nodes as the second
     /// group.

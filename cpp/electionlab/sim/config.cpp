@@ -58,28 +58,11 @@ void refuse_before_start(const Action& action) {
             }
         }
     }
-    switch (action.kind) {
-        case ActionKind::restart:
-        case ActionKind::resume:
-            refuse("'" + kind + "'", "no node is down or paused yet");
-            break;
-        case ActionKind::deliver:
-        case ActionKind::drop:
-        case ActionKind::duplicate:
-        case ActionKind::delay:
-            refuse("'" + kind + "'", "no message is in flight yet");
-            break;
-        case ActionKind::fire:
-            refuse("'" + kind + "'", "no timer is armed yet");
-            break;
-        case ActionKind::send:
-        case ActionKind::tick:
-        case ActionKind::set_timer:
-        case ActionKind::set_state:
-            refuse("'" + kind + "'", "no node is up yet");
-            break;
-        default:
-            break;
+    if (has_property(action.kind, ActionProperty::needs_first_event)) {
+        refuse("'" + kind + "'", has_property(action.kind, ActionProperty::is_repair)
+                                     ? "no node is down or paused yet"
+                                 : action.has_message() ? "no message is in flight yet"
+                                                        : "no node is up yet");
     }
 }
 

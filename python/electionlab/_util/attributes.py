@@ -14,7 +14,10 @@ from typing import Any
 # Each key lists words that a user may try, and its value lists our names for them. A name is
 # suggested only where it exists. Case and underscores do not matter in the keys.
 _SYNONYMS = {
-    "kill kill_node stop stop_node fail shutdown terminate crash_leader kill_leader": "crash",
+    "kill kill_node fail crash_leader kill_leader": "crash",
+    "stop stop_node stop_leader shutdown terminate": "crash resign",
+    "step_down abdicate release cancel": "resign",
+    "campaign trigger_election force_election hold_election suspect time_out": "start_election",
     "recover revive reboot bring_up": "restart",
     "freeze suspend": "pause",
     "unfreeze unpause": "resume",
@@ -22,7 +25,8 @@ _SYNONYMS = {
     "disconnect": "isolate cut",
     "reconnect connect repair unpartition rejoin": "heal",
     "advance sleep wait simulate": "run_for",
-    "elect elect_leader election run_election wait_for_leader await_leader": "run_until_leader",
+    "elect elect_leader election run_election": "run_until_leader start_election",
+    "wait_for_leader await_leader": "run_until_leader",
     "get_leader current_leader master primary coordinator winner": "leader",
     "time clock now_ms elapsed timestamp": "now at_ms end_ms elapsed_ms",
     "events steps": "event_count trace",
@@ -37,7 +41,7 @@ _SYNONYMS = {
     "back rewind reset": "undo seek",
     "schedule": "at",
     "submit append write put": "propose command",
-    "transfer transfer_leader move_leader hand_over step_down": "TransferLeadership",
+    "transfer transfer_leader move_leader hand_over": "TransferLeadership",
     "add_node add_server join": "add_member",
     "to_pandas to_dataframe to_df df dataframe frame table summary results": "to_frame",
     "to_json to_jsonl dump export": "save",

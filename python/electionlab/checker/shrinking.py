@@ -31,10 +31,10 @@ from electionlab.traces.trace import Trace
 
 Step = dict[str, Any]
 
-#: The kinds of action that are left out when a run is converted to steps for shrinking. A "fire"
-#: action is redundant, because the timer's expiry is already a step. The other three kinds affect
-#: only timing, and the replay ignores their effect.
-_OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
+#: The kinds of action that are left out when a run is converted to steps for shrinking. The first
+#: three are redundant, because the timer's expiry or the command is already a step. The others
+#: affect only timing, and the replay ignores their effect.
+_OMITTED_ACTIONS = ("fire", "start_election", "resign", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 #: Returns a function for one replay. That function is called at the start and after each step, and
 #: returns whether the invariant is now violated.

@@ -53,6 +53,7 @@ class Interventions:
     isolate = _as_method(actions.isolate)
     pause = _as_method(actions.pause)
     reseed = _as_method(actions.reseed)
+    resign = _as_method(actions.resign)
     restart = _as_method(actions.restart)
     resume = _as_method(actions.resume)
     send = _as_method(actions.send)
@@ -64,6 +65,7 @@ class Interventions:
     set_timer = _as_method(actions.set_timer)
     slow = _as_method(actions.slow)
     start = _as_method(actions.start)
+    start_election = _as_method(actions.start_election)
     tick = _as_method(actions.tick)
     when = _as_method(actions.when)
 

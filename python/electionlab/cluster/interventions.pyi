@@ -109,6 +109,19 @@ class Interventions:
         Args:
             seed: A whole number, 0 or greater. The same seed at the same point of the same run gives
                 the same future."""
+    def resign(self, node: NodeLike='leader') -> Event:
+        """Makes a leader leave in good order. Its process keeps running.
+
+        The node gets the command ``protocol.facts["resign_command"]``, which the trace shows.
+        A Raft leader hands over to a live voter that it reaches. The holder of a lease or a lock
+        releases it, but `KubernetesLease` does so only with ``release_on_cancel=True``.
+
+        Args:
+            node: The leader.
+
+        Raises:
+            ValueError: From the cluster, if the node does not lead or has no successor to name, or if
+                the protocol has no such command, like Bully."""
     def restart(self, node: NodeLike, *, lose_disk: bool=False) -> Event:
         """Restarts a crashed node. It keeps its disk unless ``lose_disk`` is true."""
     def resume(self, node: NodeLike) -> Event:
@@ -169,6 +182,19 @@ class Interventions:
         """Makes a node take ``processing_ms`` to handle each message. Pass 0 to make it fast again."""
     def start(self, node: NodeLike, *, after_ms: float=0.0) -> Event:
         """Starts a node for the first time, after ``after_ms``. Overrides ``Machine.start_ms``."""
+    def start_election(self, node: NodeLike) -> Event:
+        """Makes a node act now as if its leader had timed out: ``start_election(2)``.
+
+        The timer ``protocol.facts["detection_timer"]`` expires. If the node then only waits again, as
+        with the presets of etcd and hashicorp/raft, its own time passes as in `tick` until it acts. The
+        other nodes keep their rules, so they may refuse the candidate.
+
+        Args:
+            node: The member that notices. It must be running, and must not lead.
+
+        Raises:
+            ValueError: From the cluster, if the node cannot start an election now, or if the protocol
+                has no such timer. A lease or a lock has none, because its service decides."""
     def tick(self, node: NodeLike, for_ms: float) -> Event:
         """Advances the clocks of a single node, and fires its timers in order as they come due.
 

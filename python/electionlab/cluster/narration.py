@@ -6,6 +6,7 @@ import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from electionlab import _core
 from electionlab.protocols.catalog import epoch_word
 
 if TYPE_CHECKING:
@@ -101,7 +102,7 @@ def measure_lines(cluster: Cluster) -> list[str]:
     for kind, count in report["actions"].items():
         if kind == "command":
             lines.append(f"Commands: {count['asked']} given, {count['effective']} reached a node")
-        elif kind not in ("at", "when", "at_random"):
+        elif kind not in _core.actions_with("schedules"):
             lines.append(
                 f"Fault {kind}: {count['asked']} requested, {count['effective']} took effect"
             )

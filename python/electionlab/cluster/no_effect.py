@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+from electionlab import _core
 from electionlab.protocols.catalog import Protocol
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> 
             f"{target!r} means a node that is running now. Keep the node that you {fault}, as in "
             f"node = cluster.{fault}({target!r}).node, and {kind} that node"
         )
-    if kind in ("cut", "heal", "partition", "isolate"):
+    if kind in ("isolate", *_core.actions_with("changes_cuts")):
         return _why_no_link_changed(action)
     if target in _SYMBOLIC_TARGETS and event.node is None:
         if target == "leader":
@@ -45,6 +46,10 @@ def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> 
             "paused": "is paused; resume() lets it go on",
         }.get(role, f"is running; {'pause' if kind == 'resume' else 'crash'}() it first")
         return f"node {event.node} {state}"
+    if kind == "start_election":
+        return f"node {event.node} leads, is in an election already, or may not start one"
+    if kind == "resign":
+        return f"node {event.node} does not lead, or reaches no successor"
     if kind in ("delay", "tick"):
         return "the time must be above 0 ms"
     if kind == "send":

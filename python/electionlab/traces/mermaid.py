@@ -122,7 +122,10 @@ def _cut_lines(trace: Trace, start: float, end: float, everyone: str) -> Iterato
     spans = timeline.cut_spans(trace)
     starts = {span.start_ms for span in spans}
     # The row of the last change at each instant, so that a note follows what was sent before it.
-    c, cutting = trace._columns, [_core.action_kinds.index(a) for a in ("partition", "cut", "heal")]
+    c, cutting = (
+        trace._columns,
+        [_core.action_kinds.index(a) for a in _core.actions_with("changes_cuts")],
+    )
     changes = (c["kind"] == trace._row_kinds.index("action")) & np.isin(c["detail"], cutting)
     row_at = {c["time_ns"][row] / 1e6: row for row in np.flatnonzero(changes).tolist()}
     for span in spans:

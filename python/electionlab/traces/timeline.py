@@ -257,7 +257,7 @@ def _links_cut_by(action: Mapping[str, Any], cut: CutLinks, ids: Mapping[Any, in
 
 def cut_spans(trace: Trace) -> list[CutSpan]:
     """Returns the time spans in which links were cut, each with its set of cut links."""
-    cutting = ("partition", "cut", "heal")
+    cutting = _core.actions_with("changes_cuts")
     cut: CutLinks = frozenset()
     ids = {label: node for node, label in enumerate(trace.labels, 1)}
     # Links can be cut from the start, by actions in the cluster's configuration. Read those actions

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <map>
 #include <string>
+#include <tuple>
 
 #include "electionlab/node/protocol_of.h"
 #include "electionlab/protocols/raft/election_rules.h"
@@ -203,7 +204,7 @@ About Raft<MaxNodes>::about() {
 }
 
 template <std::size_t MaxNodes>
-EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId) {
+EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
     const RaftExtensionOptions& extensions = options.extensions;
     const RandomTimeout& timeout = options.election_timeout;
     const bool are_alike = extensions.priorities.empty() && options.logs.empty() &&
@@ -214,6 +215,18 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId) {
         timeout.shape != nullptr ? timeout.shape->usual_highest() : timeout.max;
     const Duration quorum_timeout =
         extensions.quorum_timeout.ns > 0 ? extensions.quorum_timeout : timeout.min;
+    std::vector<NodeId> successors;
+    for (NodeId node = 1; node <= nodes; ++node) {
+        if (extensions.may_lead(node)) {
+            successors.push_back(node);
+        }
+    }
+    // A fixed log cannot catch up, so a newer log counts for more than a higher priority.
+    std::sort(successors.begin(), successors.end(), [&](NodeId a, NodeId b) {
+        const LogEnd one = options.initial_log_end(a), other = options.initial_log_end(b);
+        return std::tuple(one.term, one.index, extensions.priority(a), b) >
+               std::tuple(other.term, other.index, extensions.priority(b), a);
+    });
     return {
         .usual_leader = are_alike ? UsualLeader::any : UsualLeader::unknown,
         .heartbeat_interval = options.heartbeat_interval,
@@ -221,6 +234,7 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId) {
         .election_time = std::max(options.candidate_timeouts.longest(), extensions.quorum_timeout),
         .detection_timer = "election",
         .resign_command = "TransferLeadership",
+        .successors = std::move(successors),
         .leader_check_period = extensions.check_quorum ? quorum_timeout : Duration{}};
 }
 
