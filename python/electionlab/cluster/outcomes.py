@@ -246,6 +246,11 @@ class Node:
             return self._complete() == other._complete()
         return other == self.node
 
+    def __str__(self) -> str:
+        view = {"node": self.node, "role": self.role, "leader": self.leader}
+        fields = {name: value for name, value in self._fields().items() if name not in view}
+        return aligned((view | fields | {"timers_due_ms": self.timers_due_ms}).items())
+
 
 def _cell(value: object) -> str:
     return "-" if value is None else f"{value:,.3f}" if isinstance(value, float) else str(value)
