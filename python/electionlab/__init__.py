@@ -10,7 +10,7 @@
 Script
     `Cluster` drives a run of a protocol such as `Raft`, `Trace` is its record, and `check` tries
     every order of events. Submodules: `actions` (faults to schedule), `delays` (distributions),
-    `scenarios` (runs as text), `protocols` (the catalog), `checker`.
+    `protocols` (the catalog), `checker`.
 Teach
     `playground` opens a cluster to click on. Submodules: `classroom`, `exercises`, `museum`.
 Sweep

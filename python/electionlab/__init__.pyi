@@ -11,7 +11,6 @@ from . import experiments as experiments
 from . import museum as museum
 from . import plot as plot
 from . import protocols as protocols
-from . import scenarios as scenarios
 from . import studies as studies
 from . import sweeps as sweeps
 from . import types as types

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-import electionlab as el
 from electionlab import _core
 
 ROOT = Path(__file__).resolve().parents[2] / "scenarios"
@@ -30,22 +29,14 @@ def test_bad_directive_names_its_line() -> None:
         _core.run_scenario("cluster raft nodes=3\ncrash 9\n----\n")
 
 
-def test_the_public_function_returns_only_the_output() -> None:
-    directives, _, output = (ROOT / "bully/textbook.scenario").read_text("utf-8").partition("----")
-    assert el.scenarios.run(directives) == output.strip("\n").split("\n\n")[0] != ""
-
-
-def test_the_public_function_refuses_expected_output_instead_of_ignoring_it() -> None:
-    with pytest.raises(ValueError, match=r"line 3 .* `electionlab run FILE`"):
-        el.scenarios.run("cluster raft nodes=3\nleaders\n----\nnode 9 acts as leader")
-
-
 def test_a_scenario_takes_addresses_as_labels() -> None:
-    output = el.scenarios.run("""cluster bully nodes=[10.0.0.1,db:2379,10.0.0.2] seed=1
+    output = _core.run_scenario("""cluster bully nodes=[10.0.0.1,db:2379,10.0.0.2] seed=1
 run for_ms=1000
 crash db:2379
 run for_ms=2000
 leaders
-nodes""")
+nodes
+----
+""").partition("----\n")[2]
     assert output.startswith("node 10.0.0.2 ")
     assert "node db:2379: down" in output
