@@ -18,8 +18,8 @@ from tests.support import ROOT, messages_in_flight, settled, whole_state
 
 # --- one name everywhere --------------------------------------------------------------------------
 
-PAGE = (ROOT / "docs/reference/stepping.md").read_text(encoding="utf-8")
-LINES = re.findall(r"^\| .* \| `(cluster\..*)` \| `(.*)` \|$", PAGE, re.M)
+PAGE = (ROOT / "docs/internals/scenarios.md").read_text(encoding="utf-8")
+LINES = re.findall(r"^\| `(cluster\..*)` \| `(.*)` \|$", PAGE, re.M)
 
 
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
