@@ -486,12 +486,15 @@ void bind_cluster(py::module_& m) {
             },
             "The labels of the `members` that are up and not paused.")
         .def(
-            "_explain",
-            [](const Cluster& c) {
-                const Diagnosis found = c.explain();
-                return py::make_tuple(enum_name(found.state), found.reason);
+            "_diagnosis",
+            [](const Cluster& c) { return to_python(c.labels().labelled(c.explain().to_value())); },
+            "The attributes of electionlab.Cluster.diagnosis.")
+        .def(
+            "_epoch_text",
+            [](const Cluster& c, Epoch epoch) {
+                return epoch_text(c.description().about, epoch, c.labels());
             },
-            "The state of the leadership, and the reason for it. See electionlab.Cluster.explain.")
+            py::arg("epoch"), "An epoch as a person reads it.")
         .def(
             "_new_leader_id",
             [](const Cluster& c, const Awaited& wanted) {

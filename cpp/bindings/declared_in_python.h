@@ -114,9 +114,6 @@ class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this
                                     const View&) const override {
         return 0;
     }
-    std::optional<std::string> why_no_leader(const void*, std::span<const View>) const override {
-        return std::nullopt;
-    }
     void encode(const void* message, std::vector<std::int64_t>& words) const override {
         encode_any(static_cast<const PythonMessage*>(message)->to_value(), words);
     }

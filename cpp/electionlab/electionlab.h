@@ -16,6 +16,7 @@
 
 #include "electionlab/api/protocols.h"
 #include "electionlab/core/node_set.h"
+#include "electionlab/sim/diagnosis.h"
 #include "electionlab/sim/measures.h"
 #include "electionlab/sweep/trial_table.h"
 
@@ -121,6 +122,8 @@ class Cluster {
     [[nodiscard]] Instant now() const;
     /// The acting leader, or `no_node`.
     [[nodiscard]] NodeId leader() const;
+    /// Says who leads or which value was chosen, or else what is in the way.
+    [[nodiscard]] Diagnosis explain() const;
     /// A node's role, leader and epoch.
     [[nodiscard]] View view(const Node& node) const;
     /// A node's whole state, as in `state(1)["disk"]["current_term"]`.

@@ -256,13 +256,17 @@ class Cluster:
         """
         Calls `snapshot._complete` before the next change, if the snapshot still exists.
         """
+    def _diagnosis(self) -> typing.Any:
+        """
+        The attributes of electionlab.Cluster.diagnosis.
+        """
     def _elected_in(self, node: typing.Any) -> int:
         """
         The number of the event in which a node was last elected, or 0.
         """
-    def _explain(self) -> tuple[str, str]:
+    def _epoch_text(self, epoch: typing.SupportsInt | typing.SupportsIndex) -> str:
         """
-        The state of the leadership, and the reason for it. See electionlab.Cluster.explain.
+        An epoch as a person reads it.
         """
     def _failovers(self) -> typing.Any:
         """

@@ -261,13 +261,13 @@ def names(e: Event, text: str, nodes: list[int]) -> bool:
     return text == f"{len(nodes)} nodes" or e.ids(text) == nodes
 
 
-def is_split(e: Event, needed: int, term: int) -> bool:
+def is_split(e: Event, term: int) -> bool:
     votes = {n: e.voted(n, term) for n in e.members}
     votes |= {n: {e.nodes[n]["voted_for"]} - {None} for n in e.live if e.nodes[n].epoch == term}
     free = sum(not votes[n] for n in e.running)
     rivals = [n for n in e.candidates if e.nodes[n].epoch == term]
     best = max(sum(n in given for given in votes.values()) for n in rivals)
-    return len(rivals) > 1 and best + free < needed == e.majority
+    return len(rivals) > 1 and best + free < e.majority
 
 
 def queue(e: Event) -> list[int]:
@@ -284,46 +284,69 @@ def is_out(e: Event, node: int, how: str) -> bool:
     return role == {"has crashed": "down", "is paused": "paused"}.get(how, role) != "leader"
 
 
+def holders(e: Event) -> list[int]:
+    """The members that have a lease, a znode or a key at the service."""
+    holder = e.nodes[len(e.members) + 1].leader
+    return [holder] if holder else queue(e)
+
+
+def dissenters(e: Event) -> list[int]:
+    return [n for n in e.running if e.nodes[n].leader != e.leaders[0]]
+
+
+def are_apart(e: Event, a: int, b: int) -> bool:
+    return bool({(a, b), (b, a)} & e.cuts)
+
+
 #: Each sentence of the standing line must match one of these in full.
 STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"Nobody leads": lambda e: not e.leaders,
     r"Node (\d) leads": lambda e, n: e.leaders == [n],
     r"(\w+) leaders": lambda e, k: len(e.leaders) == k > 1,
-    r"(.*) lead at the same time": lambda e, who: names(e, who, e.leaders),
-    r"(.*) lead the same term":
-        lambda e, who: names(e, who, e.leaders) and len({e.nodes[n].epoch for n in e.leaders}) == 1,
-    r"(Node \d leads term .*)": lambda e, text: re.findall(r"(\d) leads term (\d+)", text)
-        == [(str(n), str(e.nodes[n].epoch)) for n in e.leaders],
-    r"It does not know yet that term (\d+) has begun":
-        lambda e, t: e.nodes[e.leaders[0]].epoch < t == max(e.nodes[n].epoch for n in e.running),
-    r"It reaches only (\d) of (\d) nodes, but a majority is (\d)":
-        lambda e, k, n, m: e.reach(e.leaders[0]) == k < m == e.majority and n == len(e.members),
-    r"Only (\d) of (\d) nodes (?:is|are) running, but a majority is (\d)":
-        lambda e, k, n, m: len(e.running) == k < m == e.majority and n == len(e.members),
-    r"No node can reach a majority, which is (\d) of \d nodes":
-        lambda e, m: max(map(e.reach, e.running)) < m == e.majority,
-    r"The nodes are starting": lambda e: any(p.kind == "start" for p in e.cluster.pending),
-    r"No node is running": lambda e: not e.running,
-    r"The (.*) is not running": lambda e, who: e.nodes[e.ids(who)[0]].role in ("down", "paused"),
-    r"No node can reach the (.*)": lambda e, who: not e.reach(e.ids(who)[0]),
-    r"The (.*) names no leader": lambda e, who: not (e.nodes[e.ids(who)[0]].leader or queue(e)),
-    r"Node (\d) is first in the queue, but it (.*)":
-        lambda e, n, how: queue(e)[0] == n and is_out(e, n, how),
-    r"The (.*) names node (\d), which (.*)":
-        lambda e, who, n, how: e.nodes[e.ids(who)[0]].leader == n and is_out(e, n, how),
-    r"No timer is running, and no message is in flight": lambda e: not e.cluster.pending,
-    r"Node (\d) was elected and has crashed, but this protocol starts no new election":
-        lambda e, n: e.nodes[n].role == "down" and not e.cluster.pending and not e.candidates
-        and any(e.nodes[k].leader == n for k in e.running),
-    r"Node (\d) does not know yet that its (?:znode|key) is gone":
-        lambda e, n: n in e.running and n not in queue(e),
-    r"The vote is split, so nobody can get (\d) votes in term (\d+)": is_split,
+    r"(.*) lead at once": lambda e, who: names(e, re.sub(r" \(.*?\)", "", who), e.leaders)
+        and all(e.nodes[int(n)].epoch_text == t for n, t in re.findall(r"(\d) \(\w+ (.*?)\)", who)),
+    r"(.*) cannot talk to each other, and need no quorum":
+        lambda e, w: are_apart(e, *(e.ids(w) or e.leaders)) or e.cluster.protocol.topology.edges,
+    r"Node (\d) does not know yet that \w+ (\S+) has begun": lambda e, n, t: any(
+        e.nodes[k].epoch_text == str(t) and e.nodes[k].epoch > e.nodes[n].epoch for k in e.running),
+    r"Node (\d) cannot reach a quorum(?: \(only (\d) of \d voters\))?":
+        lambda e, n, k: e.reach(n) < e.majority and k in (None, e.reach(n)),
+    r"Node (\d) cannot reach most of the other live nodes": lambda e, n: n in e.leaders and e.cuts,
+    r"Node (\d) cannot reach the service": lambda e, n: are_apart(e, n, len(e.members) + 1)
+        or e.nodes[len(e.members) + 1].role != "service",
+    r"(.*) (?:does|do) not follow it": lambda e, who: names(e, who, dissenters(e)),
+    r"(.*) (?:is|are) cut off from it": lambda e, who: names(e, who, dissenters(e)) and e.cuts,
+    r"(?:Nodes? [\d, and]+|\d nodes) (?:has|have) not started|The nodes are starting":
+        lambda e: len(e.running) < len(e.members),
+    r"(\d) nodes? (?:is|are) up, (?:and a quorum of \d needs (\d)|which is not a quorum)(?:; .*)?":
+        lambda e, k, m: len(e.running) == k < e.majority and m in (None, e.majority),
+    r"Node \d needs a majority of the voters .*": lambda e: len(e.running) < e.majority,
+    r"Links are cut, and no node can talk to a quorum":
+        lambda e: max(map(e.reach, e.running)) < e.majority,
+    r"No node is up|Every node is paused|No node has started yet": lambda e: not e.running,
+    r"The service is (\w+) \(node (\d+)\)": lambda e, role, n: e.nodes[n].role == role,
+    r"Links are cut, and no node can talk to the service":
+        lambda e: not e.reach(len(e.members) + 1),
+    r"No node has a \w+ at the service": lambda e: not holders(e),
+    r"The service has restarted, so it waits .*": lambda e: e.nodes[len(e.members) + 1]["waits"],
+    r"Node (\d) (.*), but its \w+ must expire first":
+        lambda e, n, how: holders(e)[0] == n and is_out(e, n, how),
+    r"Node (\d) has the .*, but does not act as leader": lambda e, n: holders(e)[0] == n,
+    r"No timer is running, and no message is in flight(?:; \d+ \w+ lost)?":
+        lambda e: all(p.kind == "action" for p in e.cluster.pending),
+    r"Node (\d) was elected and (.*), but this protocol elects only once":
+        lambda e, n, how: is_out(e, n, how) and not e.cluster.protocol.about["fails_over"],
+    r"The ring is broken, because node (\d) (.*)": is_out,
+    r"The ring is broken between nodes (\d) and (\d)": are_apart,
+    r"Node (\d) does not know yet that its \w+ is gone":
+        lambda e, n: n in e.running and n not in holders(e),
+    r"The vote is split, so nobody can win term (\d+)": is_split,
     r"(.*) (?:is|are) running for election": lambda e, who: names(e, who, e.candidates),
-    r"(.*) (?:is|are) running for election in term (\d+)":
-        lambda e, who, t: names(e, who, [n for n in e.candidates if e.nodes[n].epoch >= t]),
-    r"No node is running for election yet": lambda e: not e.candidates,
-    r"Node (\d) (.*), but not every node has noticed":
-        lambda e, n, how: is_out(e, n, how) and any(e.nodes[k].leader == n for k in e.running),
+    r"Nodes ran for election (\d+) times, and nobody won(?:; links are cut)?":
+        lambda e, k: e.cluster.metrics["candidacies"] >= k,
+    r"No node has run for election yet": lambda e: not e.candidates,
+    r"Node (\d) (.*), but (.*) still follows? it": lambda e, n, how, who: is_out(e, n, how)
+        and names(e, who, [k for k in e.running if k != n and e.nodes[k].leader == n]),
     r"(?:A|(\d+)) stale writes? (?:was|were) accepted":
         lambda e, k: e.nodes[len(e.nodes)].disk["resource"]["stale"] == (k or 1),
 }  # fmt: skip

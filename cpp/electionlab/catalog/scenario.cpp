@@ -472,7 +472,8 @@ class Runner {
             const View view = cluster_->view(node);
             out += "node " + label(node) + ": " + std::string(enum_name(view.role));
             out += view.leader != no_node ? ", leader " + label(view.leader) : ", no leader known";
-            out += epoch_suffix(cluster_->description().about, view.epoch) + "\n";
+            out +=
+                epoch_suffix(cluster_->description().about, view.epoch, cluster_->labels()) + "\n";
         }
         return out;
     }
@@ -485,9 +486,10 @@ class Runner {
             }
         }
         if (who.empty()) {
-            const auto [state, why] = cluster_->explain();
-            return "nobody acts as leader" +
-                   (state == Diagnosis::State::impossible ? " (" + why + ")" : "") + "\n";
+            const Diagnosis found = cluster_->explain();
+            const bool is_final = found.state == Diagnosis::State::impossible ||
+                                  found.state == Diagnosis::State::decided;
+            return "nobody acts as leader" + (is_final ? " (" + found.text + ")" : "") + "\n";
         }
         return who + " acts as leader; all live nodes agree: " +
                (cluster_->monitor().agreed() ? "yes" : "no") + "\n";

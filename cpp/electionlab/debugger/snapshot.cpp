@@ -91,6 +91,23 @@ EL_SMALL Dict shown_with(const Cluster& cluster, NodeId node, const Value& field
             {"voted_for", shown.voted_for}};
 }
 
+// Adds `term_text` to the entries of a log whose terms are encoded ballots.
+EL_SMALL Value with_ballots(const Cluster& cluster, const Value& log) {
+    const About& about = cluster.description().about;
+    if (about.ballot_base == 0 || log.is_null()) {
+        return log;
+    }
+    List entries;
+    for (const Value& entry : *log.get_if<List>()) {
+        Dict fields = *entry.get_if<Dict>();
+        if (const auto* term = entry["term"].get_if<std::int64_t>()) {
+            fields.emplace_back("term_text", epoch_text(about, *term, cluster.labels()));
+        }
+        entries.emplace_back(std::move(fields));
+    }
+    return entries;
+}
+
 Value node_of(const Cluster& cluster, NodeId node, const Value& options, std::int64_t quorum) {
     const Value with_ids = cluster.node(node), fields = exact(cluster.labels().labelled(with_ids));
     const Value &disk = fields["disk"], &memory = fields["memory"];
@@ -105,7 +122,7 @@ Value node_of(const Cluster& cluster, NodeId node, const Value& options, std::in
                 {"epoch", fields["epoch"]},
                 {"disk", disk.is_null() ? Dict{} : disk},
                 {"memory", memory.is_null() ? Dict{} : memory},
-                {"log", fields["log"]},
+                {"log", with_ballots(cluster, fields["log"])},
                 {"unsaved", std::move(unsaved)},
                 {"timers", fields["timers_due_ms"]}};
     for (auto& entry : shown_with(cluster, node, with_ids, options, quorum)) {
@@ -224,6 +241,7 @@ Value snapshot(Cluster& cluster) {
                 {"nodes", std::move(nodes)},
                 {"pending", pending_of(cluster)},
                 {"cuts", std::move(cuts)},
+                {"diagnosis", exact(cluster.explain().to_value())},
                 {"broken", std::uint64_t{cluster.monitor().violations().size()}}};
 }
 

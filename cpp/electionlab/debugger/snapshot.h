@@ -34,7 +34,7 @@ Value::Dict shown_of(const Cluster& cluster, NodeId node);
 /// Returns the label of a row's message. The row must have one.
 MessageLabel label_of_row(const Trace& trace, const TraceRow& row);
 
-/// The current state: nodes, pending events, cut links and the number of violations.
+/// The current state: nodes, pending events, cut links, the diagnosis and the number of violations.
 Value snapshot(Cluster& cluster);
 
 /// Returns a patch that turns the dictionary `before` into `after`. In the patch, the entry "="

@@ -165,10 +165,10 @@ class AnyProtocol {
     /// Gives `history` its next value after an event at `node`, before the properties are checked.
     virtual void update_history(HistoryVariable& /*history*/, NodeId /*node*/,
                                 const AllStates& /*states*/, std::span<const View>) const {}
-    /// Explains why the live nodes cannot elect a leader. Returns nullopt if the protocol offers no
-    /// explanation of its own.
-    [[nodiscard]] virtual std::optional<std::string> why_no_leader(
-        const void* options, std::span<const View> views) const = 0;
+    [[nodiscard]] virtual ElectionState election_state(const void* /*state*/,
+                                                       const void* /*options*/, NodeId) const {
+        return {};
+    }
 
     // --- only for a protocol that has a log ---
     /// Returns the entries of the node's log, each as a dictionary with the keys index, term,

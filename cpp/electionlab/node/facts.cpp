@@ -21,7 +21,8 @@ EL_SMALL Value Facts::to_value() const {
                        {"success", enum_name(success)},
                        {"timers_drift", timers_drift},
                        {"periods_ms", std::move(periods_ms)},
-                       {"leader_check_period_ms", time(leader_check_period)}};
+                       {"leader_check_period_ms", time(leader_check_period)},
+                       {"reply_timeout_ms", time(reply_timeout.length)}};
 }
 
 }  // namespace electionlab

@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "electionlab/core/ids.h"
@@ -33,6 +35,28 @@ struct Decision {
     Epoch epoch = 0;  ///< the epoch in which it was chosen, if the protocol has epochs
 };
 
+/// What a node knows of the election beyond its `View`. Only the diagnosis reads it.
+struct ElectionState {
+    // --- where members vote ---
+    std::string_view barred{};  ///< why this voter never runs for election, such as "is a witness"
+    Epoch epoch = 0;            ///< the epoch of `voted_for`
+    NodeId voted_for = no_node;
+    /// The term and index of the last log entry. A node votes for no node with a lower pair.
+    std::pair<std::int64_t, std::int64_t> log_end{};
+
+    // --- where a service elects ---
+    std::string_view claim{};     ///< what the service grants until it expires, such as "lease"
+    std::vector<NodeId> queue{};  ///< the members with a claim at this service; the first may lead
+    bool has_forgotten = false;   ///< whether this service waits out claims that it lost in a crash
+    bool is_queued = false;       ///< whether this member believes that it is in the queue
+};
+
+/// The longest round trip with which an election works, and its name in a sentence.
+struct ReplyTimeout {
+    Duration length{};
+    std::string_view name = "timeout";
+};
+
 /// Every field has a safe default, so a protocol declares only what it knows.
 struct Facts {
     UsualLeader usual_leader = UsualLeader::unknown;
@@ -53,7 +77,7 @@ struct Facts {
     /// The option that each run replaces with a seed of its own, such as a ring's `shuffle`.
     std::string drawn_option{};
 
-    // The remaining fields let an experiment put a fault at a random phase of all timers.
+    // The next three fields let an experiment put a fault at a random phase of all timers.
 
     /// Whether the nodes' timers start together, and then drift apart by jitter or delays.
     bool timers_drift = false;
@@ -61,6 +85,9 @@ struct Facts {
     std::vector<Duration> periods{};
     /// How often a leader checks that it may still lead, if that has a period of its own.
     Duration leader_check_period{};
+
+    /// The diagnosis blames links that are slower than this, or by default than `time_scale`.
+    ReplyTimeout reply_timeout{};
 
     /// A dictionary with the names of the fields. The key of a time ends in "_ms".
     [[nodiscard]] Value to_value() const;

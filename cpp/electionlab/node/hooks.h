@@ -14,7 +14,7 @@ namespace electionlab::detail {
 struct HookNames {
     int Timer, Command, Logs, WithTimeoutPolicy, on_restart, on_timer, on_command, per_peer, draws,
         drawn, draw_range, initial_disk, empty_disk, warm_disk, invariants, properties,
-        configuration, has_quorum, voting, why_no_leader, actors, topology, display, facts,
+        configuration, has_quorum, voting, election_state, actors, topology, display, facts,
         decision, write_rules, symmetric, is_stale, is_epoch, logs_match, term_at;
     int validate, derive, prepare, warnings, cluster_wide, per_node, live;
     int observe, describe, uses_random, uses_delays;

@@ -30,6 +30,7 @@
 #include "electionlab/core/encoding.h"
 #include "electionlab/core/errors.h"
 #include "electionlab/core/fields.h"
+#include "electionlab/core/log_value.h"
 #include "electionlab/core/names.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
@@ -112,6 +113,8 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
         option = duration_from_ms(value, name);
     } else if constexpr (requires { T::from_value(value, name); }) {
         option = T::from_value(value, name);
+    } else if constexpr (std::same_as<T, LogValue>) {
+        option = LogValue::parse(value, std::string(name));
     } else if constexpr (std::same_as<T, bool>) {
         const auto* b = value.get_if<bool>();
         if (b == nullptr) {

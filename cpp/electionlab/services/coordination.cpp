@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 
 #include "electionlab/core/errors.h"
 #include "electionlab/node/options.h"
@@ -72,7 +73,8 @@ Facts SessionOptions::facts() const {
             .time_scale = session_timeout,
             .election_time = tick * 2 + connect_timeout.max,
             .timers_drift = ping_interval.max.ns > 0,
-            .periods = {tick}};
+            .periods = {tick},
+            .reply_timeout = {connect_timeout.max, "connect timeout"}};
 }
 
 void SessionOptions::validate() const {
@@ -112,6 +114,20 @@ const Session* Database::find_session(SessionId id) const {
     const auto place = std::lower_bound(sessions.begin(), sessions.end(), id,
                                         [](const Session& s, SessionId i) { return s.id < i; });
     return place != sessions.end() && place->id == id ? &*place : nullptr;
+}
+
+EL_SMALL std::vector<NodeId> Database::owners() const {
+    std::map<Zxid, NodeId> by_age;
+    for (const Znode& znode : znodes) {
+        if (const Session* session = find_session(znode.owner)) {
+            by_age[znode.czxid] = session->client;
+        }
+    }
+    std::vector<NodeId> clients;
+    for (const auto& entry : by_age) {
+        clients.push_back(entry.second);
+    }
+    return clients;
 }
 
 bool Database::is_consistent() const {

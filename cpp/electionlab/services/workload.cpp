@@ -503,9 +503,9 @@ class WithWorkload final : private Types, public AnyProtocol {
         election_.forget(disks.election(state), was_writing);
         memory_of(state) = {};
     }
-    std::optional<std::string> why_no_leader(const void* options,
-                                             std::span<const View> views) const override {
-        return election_.why_no_leader(of(options).election.get(), views);
+    ElectionState election_state(const void* state, const void* options,
+                                 NodeId node) const override {
+        return election_.election_state(disks.election(state), of(options).election.get(), node);
     }
 
     void encode(const void* message, std::vector<std::int64_t>& words) const override {

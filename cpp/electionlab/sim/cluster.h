@@ -15,13 +15,15 @@
 #include "electionlab/node/protocol.h"
 #include "electionlab/sim/action.h"
 #include "electionlab/sim/config.h"
+#include "electionlab/sim/diagnosis.h"
 #include "electionlab/sim/event.h"
 #include "electionlab/sim/monitor.h"
 #include "electionlab/sim/trace.h"
 
 namespace electionlab {
 
-/// A condition that stops a run before its time limit.
+/// A condition that stops a run before its time limit. If the protocol chooses a value, `leader`
+/// and `agreement` also hold once the nodes have decided, because no leader will come.
 enum class StopWhen : std::uint8_t {
     never,
     leader,     ///< a node acts as leader

@@ -83,19 +83,6 @@ struct FaultCounts {
     std::int64_t timers_on_drifting_clocks = 0;  ///< timers set on a clock that drifts
 };
 
-/// Says whether a cluster has a leader that can work, and otherwise what is in the way.
-struct Diagnosis {
-    enum class State : std::uint8_t {
-        agreed,      ///< a node leads, and every live member follows it
-        disputed,    ///< a node leads, but the members do not all follow it
-        cut_off,     ///< a node leads, but cannot reach the nodes that it needs
-        no_leader,   ///< no node leads, although an election is possible
-        impossible,  ///< no node leads, and none can be elected
-    };
-    State state = State::agreed;
-    std::string reason{};  ///< empty if the state is `agreed`, or if no reason is known
-};
-
 /// Describes the new leader that a run waits for.
 struct NewLeader {
     std::int64_t after_step = 0;  ///< it must be elected in a later step than this one

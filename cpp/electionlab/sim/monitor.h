@@ -133,10 +133,6 @@ class Monitor {
         return kind_ == QuorumKind::none ? has_closed_links_ && is_in_minority(node, state)
                                          : !reaches_quorum(node, state);
     }
-    /// Explains why the members do not agree on one leader. It assumes that some node acts as
-    /// leader.
-    [[nodiscard]] std::string why_not_agreed(std::span<const View> views,
-                                             const NodeLabels& labels = {}) const;
     /// Returns the time from the last fault until all live members followed one leader. If there
     /// was no fault, the time counts from the start of the run. Returns nullopt if the live members
     /// do not currently follow one leader.

@@ -137,8 +137,10 @@ Note Trace::note_of(const TraceRow& row) const {
                            row.second);
 }
 
-std::string epoch_suffix(const About& about, std::int64_t epoch) {
-    return epoch == 0 ? "" : ", " + std::string(about.epoch_word) + " " + std::to_string(epoch);
+std::string epoch_suffix(const About& about, Epoch epoch, const NodeLabels& labels) {
+    return epoch == 0
+               ? ""
+               : ", " + std::string(about.epoch_word) + " " + epoch_text(about, epoch, labels);
 }
 
 namespace {
@@ -262,9 +264,7 @@ std::string Trace::line(const TraceRow& row) const {
             break;
         case RowKind::view:
             what = "  " + who + " is now " + std::string(enum_name(row.role)) +
-                   (row.epoch == 0 ? ""
-                                   : ", " + std::string(description_->about.epoch_word) + " " +
-                                         epoch_text(description_->about, row.epoch, labels_)) +
+                   epoch_suffix(description_->about, row.epoch, labels_) +
                    (row.leader != no_node && row.role != Role::leader
                         ? ", follows " + labels_.text(row.leader)
                         : "");

@@ -228,7 +228,7 @@ def run(
         cluster.run(until=end_ms)
     else:
         cluster.run(until=max((end for _, end, _ in actions), default=0.0))
-        if cluster._explain()[0] == "cut_off":
+        if cluster.diagnosis.state == "cut_off":
             cluster.run_until_new_leader(SETTLE_MS, agreed=True)
         else:
             cluster.run_until_leader(SETTLE_MS, agreed=True)

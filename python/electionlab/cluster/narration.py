@@ -18,61 +18,46 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
 
     Returns:
         A dict with the keys leader and epoch (both None if no node acts as leader), acting_leaders,
-        agreed, views (whom each live node follows), explanation, violations and at_ms.
+        agreed, views (whom each live node follows), explanation, violations and at_ms, and with the
+        state, cause and fields of `Cluster.diagnosis`.
     """
-    leader = cluster.leader
+    leader, found = cluster.leader, cluster.diagnosis
     return {
         "leader": leader,
         "epoch": cluster.node(leader).epoch if leader is not None else None,
         "acting_leaders": len(cluster.acting_leaders),
         "agreed": cluster.agreed,
         "views": {node.node: node.leader for node in cluster.nodes.values() if node.role != "down"},
-        "explanation": cluster.explain(),
+        "state": found.state,
+        "cause": found.cause,
+        "fields": found.fields,
+        "explanation": found.text,
         "violations": cluster.violations,
         "at_ms": cluster.now,
     }
 
 
 def failed(outcome: Mapping[str, Any]) -> bool:
-    """Whether a run failed, meaning that it ended without a leader or broke an invariant."""
-    return outcome["leader"] is None or bool(outcome["violations"])
+    """Whether a run broke an invariant, or ended with neither a leader nor one chosen value."""
+    succeeded = outcome["leader"] is not None or outcome["state"] == "decided"
+    return not succeeded or bool(outcome["violations"])
 
 
 def outcome_lines(cluster: Cluster) -> list[str]:
-    """Returns lines of text that say who leads, who follows, and which invariants broke."""
-    outcome = outcome_of(cluster)
-    leader, epoch = outcome["leader"], outcome["epoch"]
-    word = epoch_word(cluster.protocol)
-    state, why = cluster._explain()
-    if leader is None:
-        lines = [
-            f"No leader at {cluster.now:.3f} ms" + (f": {why}" if state == "impossible" else "")
-        ]
-    elif outcome["acting_leaders"] > 1:
-        lines = [
-            f"Split brain at {cluster.now:.3f} ms: {outcome['acting_leaders']} nodes act as leader"
-        ]
-    else:
-        when = f" of {word} {epoch}" if epoch else ""
-        lines = [f"Leader: node {leader}{when}, at {cluster.now:.3f} ms"]
-    if outcome["agreed"] and state != "cut_off":
-        lines.append("Every live node follows it.")
-    elif set(outcome["views"].values()) == {leader}:
-        lines.append(f"Every live node follows it, but {why}.")
-    else:
-        views = ", ".join(
-            f"{node} follows {'nobody' if followed is None else followed}"
-            for node, followed in outcome["views"].items()
-        )
-        lines.append(f"Live nodes do not all agree: {views}")
-    return lines + [_violation_line(violation, word) for violation in outcome["violations"]]
+    """Returns lines of text that say how the run ended, and which invariants broke."""
+    heading = "Split brain" if len(cluster.acting_leaders) > 1 else "Outcome"
+    return [
+        f"{heading} at {cluster.now:.3f} ms: {cluster.explain()}",
+        *(_violation_line(cluster, violation) for violation in cluster.violations),
+    ]
 
 
-def _violation_line(violation: Mapping[str, Any], word: str) -> str:
+def _violation_line(cluster: Cluster, violation: Mapping[str, Any]) -> str:
     nodes = f"node {violation['node']}"
     if violation["other"] is not None:
         nodes = f"nodes {violation['node']} and {violation['other']}"
-    epoch = f", {word} {violation['epoch']}" if violation["epoch"] else ""
+    word, number = epoch_word(cluster.protocol), violation["epoch"]
+    epoch = f", {word} {cluster._epoch_text(number)}" if number else ""
     return f"BROKEN: {violation['invariant']}, {nodes}{epoch}, at {violation['at_ms']:.3f} ms"
 
 

@@ -37,6 +37,12 @@ def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str]
     return no_attribute(type(owner).__name__, name, (*dir(owner), epoch_word, *more))
 
 
+def _repr_with_epoch_text(owner: Any) -> str:
+    shown = {f.name: repr(getattr(owner, f.name)) for f in dataclasses.fields(owner) if f.repr}
+    shown["epoch"] = owner.epoch_text or shown["epoch"]
+    return f"{type(owner).__name__}({', '.join(map('='.join, shown.items()))})"
+
+
 def _event_attribute(event: Event, name: str) -> int:
     if name == event._epoch_word:
         return event.epoch
@@ -61,12 +67,16 @@ class Leader:
             such as ``leader.term`` for Raft and ``leader.ballot`` for Paxos.
         at_ms: When the leader was observed, in ms since the start.
         epoch_word: The protocol's word for an epoch.
+        epoch_text: The epoch as all texts show it. Paxos's epoch 2001 is "2.1": round 2 of node 1.
     """
 
     node: Label
     epoch: int
     at_ms: float
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
+    epoch_text: str = dataclasses.field(default_factory=str, repr=False)
+
+    __repr__ = _repr_with_epoch_text
 
     def __eq__(self, other: object) -> bool:
         return self.node == (other.node if isinstance(other, (Leader, Node)) else other)
@@ -110,6 +120,33 @@ class NoLeader:
         def __getattr__(self, name: str) -> Any:
             reason = vars(self).get("reason")
             raise AttributeError(f"there is no leader, and so no {name!r}: {reason}")
+
+
+@explained
+@dataclasses.dataclass(frozen=True)
+class Diagnosis:
+    """How a cluster stands, and why. docs/reference/diagnosis.md lists the states and the causes.
+
+    Attributes:
+        success: What the protocol tries to agree on: "leader" or "value".
+        state: "agreed", "disputed", "cut_off", "no_leader", "impossible" or "decided".
+        cause: An id such as "no_quorum", or "" if nothing is known to be in the way.
+        fields: The details of the cause. In the state "decided" it also has value and epoch.
+        summary: The state in words.
+        reason: The cause in words.
+        text: One sentence with both, and with any violated invariants. ``print`` shows it.
+    """
+
+    success: str
+    state: str
+    cause: str
+    fields: dict[str, Any]
+    summary: str = dataclasses.field(repr=False)
+    reason: str = dataclasses.field(repr=False)
+    text: str
+
+    def __str__(self) -> str:
+        return self.text
 
 
 @explained
@@ -176,6 +213,7 @@ class Node:
         log: Its replicated log, or None if the protocol has none.
         options: The options that were set for this node. They override ``cluster.options``.
         epoch_word: The protocol's word for an epoch.
+        epoch_text: The epoch as all texts show it. Paxos's epoch 2001 is "2.1": round 2 of node 1.
     """
 
     node: Label
@@ -192,6 +230,9 @@ class Node:
     log: list[LogEntry] | None = dataclasses.field(default_factory=lambda: None, repr=False)
     options: dict[str, Any] = dataclasses.field(default_factory=dict, repr=False)
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
+    epoch_text: str = dataclasses.field(default_factory=str, repr=False)
+
+    __repr__ = _repr_with_epoch_text
 
     def _node_label(self) -> Label:
         return self.node

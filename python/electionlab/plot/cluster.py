@@ -18,7 +18,7 @@ from electionlab.plot.node_map import Link, NodeMap, Points
 from electionlab.plot.room import FAINT, LINE, Room, beside, width_of
 from electionlab.plot.scene import MessageState, NodeState, Scene, scene_of
 from electionlab.plot.sizes import Size
-from electionlab.plot.titles import capitalized, who_leads
+from electionlab.plot.titles import capitalized, standing
 from electionlab.traces.timeline import describe_cut
 
 _MAX_MESSAGES, _MAX_LABELLED_MESSAGES = 400, 30
@@ -54,7 +54,7 @@ def plot_cluster(
     Args:
         cluster: A simulated cluster; it is not changed.
         ax: Axes to draw on, or None for a new figure.
-        title: The title. By default, a sentence that says who leads.
+        title: The title. By default, a sentence that says who leads, or why nobody does.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
@@ -62,8 +62,6 @@ def plot_cluster(
     """
     scene = scene_of(cluster)
     ax = style.axes_or_new(ax, *drawing_inches(scene.node_map))
-    if title is None and sum(e.kind == "start" for e in cluster.pending) == len(scene.nodes):
-        title = "No node has started yet"
     draw_scene(ax, scene, title)
     return ax
 
@@ -102,12 +100,8 @@ def _write_below(ax: Axes, line: int, text: str, gid: str | None = None) -> None
 def _state_title(scene: Scene) -> str:
     states = list(zip(scene.node_map.labels, scene.nodes, strict=True))
     leaders = [label for label, node in states if node.role == "leader"]
-    state = ("split brain: " if len(leaders) > 1 else "") + who_leads(leaders)
-    candidates = [label for label, node in states if node.role == "candidate"]
-    if candidates and len(leaders) < 2:
-        who = f"{len(candidates)} nodes are" if candidates[1:] else f"node {candidates[0]} is"
-        state += f"; {who} running for election"
-    return capitalized(state)
+    alarm = "split brain: " if len(leaders) > 1 else ""
+    return capitalized(alarm + standing(leaders, scene.diagnosis))
 
 
 # --- links ----------------------------------------------------------------------------------------
@@ -192,10 +186,10 @@ def _node_text_lines(
     # If the node markers are small, there is room only for a short label, such as "t3" for term 3.
     if diameter <= 16:
         return [f"{word[0]}{node.epoch}"] if node.epoch and diameter > 9 else []
-    lines = [f"{word} {node.epoch}"] if node.epoch else []
-    lines += [style.plain(v, longest=24) for v in node.values]
-    if f"promised {node.epoch}" in lines:
-        del lines[0]
+    # A ballot such as 1.2 is not repeated if a value shows it. A number may be equal by chance.
+    is_shown = not node.epoch.isdigit() and any(v["text"] == node.epoch for v in node.values)
+    lines = [f"{word} {node.epoch}"] if node.epoch and not is_shown else []
+    lines += [style.plain(v["line"], longest=24) for v in node.values]
     if node.role != "follower":
         lines.insert(0, "crashed" if node.role == "down" and node.epoch else node.role)
     if node.leader and node.role != "leader":
@@ -238,7 +232,7 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
             kind = style.plain(scene.services[at - members], longest=20)
             _write_beside(ax, place, np.array([0.0, -1.0]), diameter, [kind], fontsize=small)
             if node.values and at - members < len(_CORNERS):
-                _write_in_corner(ax, at - members, kind, node.values)
+                _write_in_corner(ax, at - members, kind, [v["line"] for v in node.values])
             # The label of a service is its name, unless the nodes are numbered.
             if isinstance(label, str):
                 continue

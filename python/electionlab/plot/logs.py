@@ -7,7 +7,7 @@ is committed. All lengths in this file are in typographic points.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -78,22 +78,23 @@ def plot_logs(
     if not nodes:
         raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
     logs, word, pitch = [n.log or [] for n in nodes], epoch_word(cluster.protocol), _LARGE_CELL + 8
+    term = _term_writer(word, cluster._epoch_text)
     height = pitch * len(nodes) + 14
-    needed = _total_width(_choose_columns(logs, _LARGE_CELL, 560, word)) + _COUNT_WIDTH + 1
+    needed = _total_width(_choose_columns(logs, _LARGE_CELL, 560, term)) + _COUNT_WIDTH + 1
     ax = style.axes_or_new(ax, max(needed, 340) / 72, height / 72 / sizes.current().height_share)
     available = ax.bbox.width / ax.figure.dpi * 72
-    columns = _choose_columns(logs, _LARGE_CELL, available - _COUNT_WIDTH, word)
+    columns = _choose_columns(logs, _LARGE_CELL, available - _COUNT_WIDTH, term)
     ax.set(xlim=(-3, available - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
     ax.set_axis_off()
     _write_indexes(ax, Affine2D().translate(0, pitch / 2) + ax.transData, columns)
     notes = _memberships(nodes)
     for row, (node, log, note) in enumerate(zip(nodes, logs, notes, strict=True)):
         place = Affine2D().translate(0, -pitch * row) + ax.transData
-        _draw_row(ax, place, log, columns, _LARGE_CELL, f"log-{node.node}", word)
+        _draw_row(ax, place, log, columns, _LARGE_CELL, f"log-{node.node}", term)
         end = _total_width({i: column for i, column in columns.items() if abs(i) <= len(log)})
         counts = "\n".join(_counts(log))
         style.write(ax, end + 5, 0, counts, transform=place, va="center", color=_NOTE_COLOUR)
-        role = f"{node.role} in {word} {node.epoch}"
+        role = f"{node.role} in {word} {node.epoch_text}"
         role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
         left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
         style.write(
@@ -182,8 +183,12 @@ def _total_width(columns: Columns) -> float:
     return sum(width for _, width in columns.values())
 
 
+def _term_writer(word: str, epoch_text: Callable[[int], str]) -> Callable[[int], str]:
+    return lambda term: f"{word} {epoch_text(term)}"
+
+
 def _choose_columns(
-    logs: Sequence[Log], height: float, available: float, word: str = ""
+    logs: Sequence[Log], height: float, available: float, term: Callable[[int], str]
 ) -> Columns:
     """Chooses which log indexes fit into the available width, and gives each one a column.
 
@@ -196,8 +201,8 @@ def _choose_columns(
 
     def width_of(entry: LogEntry) -> float:
         if height == _SMALL_CELL:
-            return 6.0 + 5 * len(str(entry.term))
-        letters = max(len(_entry_label(entry)), len(f"{word} {entry.term}"), len(str(entry.index)))
+            return 6.0 + 5 * len(term(entry.term))
+        letters = max(len(_entry_label(entry)), len(term(entry.term)), len(str(entry.index)))
         return height * (0.17 * letters + (0.4 if _is_configuration(entry) else 0.3))
 
     def lay_out(indexes: Iterable[int]) -> Columns:
@@ -232,7 +237,13 @@ def _choose_columns(
 
 
 def _draw_row(
-    ax: Axes, place: Transform, log: Log, columns: Columns, height: float, gid: str, word: str = ""
+    ax: Axes,
+    place: Transform,
+    log: Log,
+    columns: Columns,
+    height: float,
+    gid: str,
+    term: Callable[[int], str],
 ) -> None:
     """Draws one log as a row of cells, starting at the origin of the transform ``place``."""
     common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
@@ -270,7 +281,7 @@ def _draw_row(
         ax.add_artist(cell)
         y, size = (0.0, 7.0) if small else (0.2 * height, 0.26 * height)
         look: dict[str, Any] = {"color": ink, "fontsize": size, **text}
-        style.write(ax, middle, y, f"{word} {entry.term}".strip(), **look)
+        style.write(ax, middle, y, term(entry.term), **look)
         if not small:
             style.write(ax, middle, -0.8 * y, _entry_label(entry), weight="bold", **look)
 
@@ -319,8 +330,8 @@ def draw_logs(ax: Axes, lanes: Lanes) -> bool:
     panel = min(_PANEL_WIDTH, 0.4 * ax.bbox.width * points)
     ax.set_position((box.x0, box.y0, box.width * (1 - panel / points / ax.bbox.width), box.height))
     ax.set_in_layout(True)
-    word = lanes.trace.epoch_word
-    columns = _choose_columns(list(logs.values()), _MEDIUM_CELL, panel - 12, word)
+    term = _term_writer(lanes.trace.epoch_word, lanes.trace.epoch_text)
+    columns = _choose_columns(list(logs.values()), _MEDIUM_CELL, panel - 12, term)
     top = _transform_near(ax, lanes.end_ms, 0, 12, _MEDIUM_CELL / 2 + 3)
     _write_indexes(ax, top, columns)
     style.write(ax, 0, 13, "final logs", transform=top, weight="bold")
@@ -328,7 +339,7 @@ def draw_logs(ax: Axes, lanes: Lanes) -> bool:
         if node in lanes:
             place = _transform_near(ax, lanes.end_ms, lanes.y(node), 12, 0)
             gid = f"log-{members[node - 1].node}"
-            _draw_row(ax, place, logs[node], columns, _MEDIUM_CELL, gid, word)
+            _draw_row(ax, place, logs[node], columns, _MEDIUM_CELL, gid, term)
             note = "; ".join(filter(None, [*_counts(logs[node]), membership]))
             style.write(
                 ax, 1, -_MEDIUM_CELL / 2 - 10, note, transform=place, color=_NOTE_COLOUR, fontsize=7
@@ -387,8 +398,12 @@ def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Lo
     for node, at_ms, log in reversed(changes):
         x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))
         available = free.get(node, end + 12) - x - 3
-        columns = _choose_columns([log], _SMALL_CELL, min(available, 6 * _SMALL_CELL))
+        columns = _choose_columns(
+            [log], _SMALL_CELL, min(available, 6 * _SMALL_CELL), lanes.trace.epoch_text
+        )
         if (_total_width(columns) or 28) <= available:
             free[node] = x
             place = _transform_near(ax, at_ms, lanes.y(node) + 0.16, 0, -_SMALL_CELL / 2 - 1)
-            _draw_row(ax, place, log, columns, _SMALL_CELL, f"change-{node}")
+            _draw_row(
+                ax, place, log, columns, _SMALL_CELL, f"change-{node}", lanes.trace.epoch_text
+            )

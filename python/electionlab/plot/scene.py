@@ -14,8 +14,8 @@ from typing import Any
 
 from electionlab._util.text import counted
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.outcomes import Node
-from electionlab.plot import lanes, logs, values
+from electionlab.cluster.outcomes import Diagnosis, Node
+from electionlab.plot import lanes, logs, titles, values
 from electionlab.plot.node_map import NodeMap
 from electionlab.protocols.catalog import epoch_word
 from electionlab.traces import timeline
@@ -34,13 +34,13 @@ class NodeState:
         role: A key of `electionlab.plot.style.ROLES`.
         leader: The leader that it follows.
         epoch: Its epoch as a person reads it, or "" if it has none.
-        values: The values that its protocol shows, each as a line such as "2 of 5 votes".
+        values: The values that its protocol shows, as `values.values_of` returns them.
     """
 
     role: str
     leader: int = 0
     epoch: str = ""
-    values: tuple[str, ...] = ()
+    values: Sequence[dict[str, Any]] = ()
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,6 +67,7 @@ class Scene:
         nodes: The members, followed by the services.
         messages: The messages in flight.
         cut: The links that are cut.
+        diagnosis: The engine's diagnosis, or None if the run cannot be replayed.
     """
 
     node_map: NodeMap
@@ -76,6 +77,7 @@ class Scene:
     nodes: Sequence[NodeState]
     messages: Sequence[MessageState]
     cut: CutLinks
+    diagnosis: Diagnosis | None
 
 
 def scene_of(cluster: Cluster) -> Scene:
@@ -103,6 +105,7 @@ def scene_of(cluster: Cluster) -> Scene:
         [_node_state(cluster, node, ids) for node in nodes.values()],
         messages,
         frozenset((ids[a], ids[b]) for a, b in pairs if cluster.is_cut(a, b)),
+        cluster.diagnosis,
     )
 
 
@@ -124,6 +127,7 @@ def scenes_of(
     columns = (c[name][rows].tolist() for name in ("time_ns", "node", "role", "leader", "epoch"))
     views = list(zip(*columns, strict=True))[::-1]
     nodes = [NodeState("down")] * trace.actors
+    diagnoses = titles.diagnoses(trace, times_ms)
     for before, now in itertools.pairwise([times_ms[0], *times_ms]):
         while views and views[-1][0] / 1e6 <= now:
             _, node, role, leader, epoch = views.pop()
@@ -132,9 +136,7 @@ def scenes_of(
             )
         for node, own in samples.items():
             latest = own[bisect.bisect_right(own, now, key=lambda sample: sample.start_ms) - 1]
-            nodes[node - 1] = dataclasses.replace(
-                nodes[node - 1], values=_value_lines(latest.values)
-            )
+            nodes[node - 1] = dataclasses.replace(nodes[node - 1], values=latest.values)
         messages = []
         for f in flights:
             way = timeline.way_of(f)
@@ -150,7 +152,7 @@ def scenes_of(
         at = min(now, math.nextafter(trace.end_ms, 0))
         cut = next((s.links for s in cuts if s.start_ms <= at < s.end_ms), frozenset())
         moment = f"{caption}, at {now:.1f} ms"
-        yield Scene(node_map, services, word, moment, tuple(nodes), messages, cut)
+        yield Scene(node_map, services, word, moment, tuple(nodes), messages, cut, next(diagnoses))
 
 
 def _quorum_text(cluster: Cluster, nodes: Sequence[Node]) -> str:
@@ -170,10 +172,6 @@ def _flight_progress(sent_ms: float, due_ms: float, now_ms: float) -> float:
     return min(max((now_ms - sent_ms) / (due_ms - sent_ms), 0.0), 1.0)
 
 
-def _value_lines(shown: Sequence[dict[str, Any]]) -> tuple[str, ...]:
-    return tuple(value["line"] for value in shown)
-
-
 def _node_state(cluster: Cluster, node: Node, ids: dict[Any, int]) -> NodeState:
     shown = cluster._shown(node.node)
     epoch, text = node.epoch, shown["epoch_text"]
@@ -184,5 +182,5 @@ def _node_state(cluster: Cluster, node: Node, ids: dict[Any, int]) -> NodeState:
         node.role,
         ids.get(node.leader, 0),
         text if epoch else "",
-        _value_lines(values.values_of(cluster, node.node)),
+        values.values_of(cluster, node.node),
     )

@@ -79,7 +79,9 @@ def _leader_lines(trace: Trace, start: float, end: float) -> Iterator[_Line]:
         if reign.start_ms > end or reign.end_ms < start:
             continue
         node, at = f"n{reign.node}", max(reign.start_ms, start)
-        text = "leads" + (f" {trace.epoch_word} {reign.epoch}" if reign.epoch else "")
+        text = "leads" + (
+            f" {trace.epoch_word} {trace.epoch_text(reign.epoch)}" if reign.epoch else ""
+        )
         yield _note_line(
             at, reign.start_row, node, text if at == reign.start_ms else f"still {text}"
         )

@@ -54,6 +54,7 @@ class _Rows:
         self._rows = rows
         self._about = about
         self._names = names
+        self._epoch_texts: dict[int, str] = {}
 
     def __len__(self) -> int:
         return len(self._rows)
@@ -143,6 +144,12 @@ class _Rows:
         indent = "" if entry["kind"] in STARTS_EVENT else "  "
         return f"{entry['time_ns'] / 1e6:11.3f} ms  {indent}{shown(self._describe_row(row))}"
 
+    def _epoch_text(self, entry: Mapping[str, Any]) -> str:
+        epoch = entry.get("epoch", 0)
+        if epoch not in self._epoch_texts:
+            self._epoch_texts[epoch] = _core.epoch_text(self._protocol, epoch, list(self._names))
+        return self._epoch_texts[epoch]
+
     def _describe_row(self, row: int) -> str:
         entry, word = self._rows[row], self._about["epoch_word"]
         node, peer = (self._names.get(entry.get(name), "") for name in ("node", "peer"))
@@ -153,9 +160,9 @@ class _Rows:
             case "view":
                 leader = entry.get("leader")
                 led = f"leader {leader}" if leader is not None else "no leader known"
-                return f"{node}: {entry.get('role')}, {led}, {word} {entry.get('epoch', 0)}"
+                return f"{node}: {entry.get('role')}, {led}, {word} {self._epoch_text(entry)}"
             case "leader":
-                return f"{node} acts as leader in {word} {entry.get('epoch', 0)}"
+                return f"{node} acts as leader in {word} {self._epoch_text(entry)}"
             case "action":
                 return " ".join(part for part in (entry["action"], node, self.text(row)) if part)
             case "send":

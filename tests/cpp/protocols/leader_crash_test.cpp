@@ -116,7 +116,7 @@ TEST_CASE("leader crash: a Raft cluster of two elects no new leader, and reports
         REQUIRE(s->explain().state == Diagnosis::State::agreed);
         s.act(Dict{{"action", "crash"}, {"node", "leader"}});
         REQUIRE_FALSE(s.until_leader(10'000));
-        REQUIRE(s->explain().reason ==
+        REQUIRE(s->explain().text ==
                 "no leader is possible: 1 node is up, and a quorum of 2 needs 2");
         REQUIRE(s.violations() == 0);
     }

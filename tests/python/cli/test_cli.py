@@ -40,14 +40,14 @@ def test_run_prints_an_election_and_a_failover(protocol: str) -> None:
     assert lines[0].endswith("(nodes=5), seed 7")
     assert any("begins to act as leader" in line for line in lines)
     assert any(line.startswith("    500.000 ms") and "crash" in line for line in lines)
-    assert "Every live node follows it." in lines
+    assert "every live node follows it" in out
     assert "Fault crash: 1 requested, 1 took effect" in lines
 
 
 @pytest.mark.parametrize("protocol", [protocol.name for protocol in ELECT_ONCE])
 def test_run_says_that_a_protocol_elects_only_once(protocol: str) -> None:
-    output = call("run", protocol, "--nodes", "5", "--seed", "7").stdout.splitlines()
-    assert "Every live node follows it." in output
+    output = call("run", protocol, "--nodes", "5", "--seed", "7").stdout
+    assert "every live node follows it" in output
     crashed = document("run", protocol, "-n", "5", "--crash", "leader@500ms", code=1)
     assert crashed["metrics"]["leaderships"] == 1
     assert crashed["outcome"]["leader"] is None
@@ -134,7 +134,7 @@ def test_run_waits_for_the_successor_of_a_leader_that_is_cut_off() -> None:
 def test_one_leader_at_a_time_makes_split_brain_a_failure() -> None:
     split = ["run", "bully", "-n", "4", "--partition", "1,2/3,4@300ms", "--until", "900", "-q"]
     out = call(*split).stdout
-    assert "Split brain at 900.000 ms: 2 nodes act as leader" in out
+    assert "Split brain at 900.000 ms: nodes 2 and 4 lead at once" in out
     assert "BROKEN" not in out
     assert (
         "BROKEN: one_leader_at_a_time, nodes 2 and 4, at "

@@ -26,7 +26,7 @@ def test_the_node_that_prevents_agreement_is_named() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, machines=late)
     found = cluster.run_until_leader(5000, agreed=True)
     assert isinstance(found, el.types.NoLeader)
-    assert "node 3 has never started" in found.reason
+    assert "node 3 has not started" in found.reason
     assert "no leader" not in found.reason
     assert cluster.run_until_leader(10_000, agreed=True)
 

@@ -21,5 +21,5 @@ def test_node_0_is_not_mistaken_for_no_node() -> None:
     cluster.isolate(0)
     cluster.run(until=1000)
     text = "\n".join(outcome_lines(cluster))
-    assert "0 follows 0" in text
+    assert "node 0 cannot reach" in text
     assert f"nodes {cluster.leader} and 0" in text

@@ -24,8 +24,8 @@ def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
         (el.Raft(5, pre_vote=True, check_quorum=True), "election timeout"),
         (el.MultiPaxos(3), "failure timeout"),
         (el.Paxos(3), "round timeout"),
-        (el.ZkLock(3), "session timeout"),
-        (el.ZkRecipe(3), "session timeout"),
+        (el.ZkLock(3), "connect timeout"),
+        (el.ZkRecipe(3), "connect timeout"),
         (el.Lease(3), "lease ttl"),
         (el.EtcdRecipe(3), "retry interval"),
     ],
@@ -124,8 +124,7 @@ def test_the_reason_names_message_loss() -> None:
 def test_the_reason_distinguishes_failed_elections_from_none() -> None:
     same = el.Raft(4, election_timeout_ms=100, heartbeat_interval_ms=50)
     explanation = reason(el.Cluster(same, network=el.Network(one_way_delay_ms=5), seed=1))
-    assert "nodes ran for election" in explanation
-    assert "and nobody won" in explanation
+    assert "the vote is split" in explanation
     patient = el.Raft(3, election_timeout_ms=60_000)
     assert "no node has run for election yet" in reason(el.Cluster(patient, seed=1), 1000)
 
@@ -138,8 +137,8 @@ def test_the_explanation_names_the_leader_when_all_is_well() -> None:
 
 def test_protocols_without_a_majority_give_a_reason_too() -> None:
     for fault, said in (
-        (el.actions.crash(2), "1 of 4 nodes is down"),
-        (el.actions.cut(2, 3), "links are cut"),
+        (el.actions.crash(2), "the ring is broken, because node 2"),
+        (el.actions.cut(2, 3), "the ring is broken between nodes 2 and 3"),
     ):
         assert said in reason(el.Cluster(el.ChangRoberts(4), seed=1, actions=[fault]))
     assert "nobody won" in reason(el.Cluster(el.Paxos(40), seed=1), 1000)
@@ -149,25 +148,19 @@ def test_the_explanation_follows_a_run_from_its_start_to_a_split_brain() -> None
     cluster = el.Cluster(el.Raft(5), seed=7)
     assert "no node has started yet" in cluster.explain()
     cluster.run_until_leader()
-    assert "nodes 1, 2, 3, 4 do not follow it" in cluster.explain()
+    assert "nodes 1, 2, 3 and 4 do not follow it" in cluster.explain()
     cluster.run_until_leader(agreed=True)
     cluster.isolate(5)
     assert "node 5 cannot reach a quorum" in cluster.explain()
     cluster.run_until_new_leader()
-    assert "nodes 3, 5 act as leader at once, and node 5 cannot reach" in cluster.explain()
+    assert "and 5 (term 1) lead at once: node 5 cannot reach" in cluster.explain()
 
 
 def test_elections_that_were_won_are_not_blamed_for_a_later_loss() -> None:
     cluster = el.Cluster(el.Raft(5), seed=7)
     cluster.run_until_leader(agreed=True)
     cluster.crash(5)
-    assert "since node 5 was lost at 203.4 ms: no node has run for election" in cluster.explain()
-
-
-def test_a_crashed_contender_is_not_blamed_while_its_lease_runs() -> None:
-    cluster = el.Cluster(el.Lease(2), seed=1)
-    cluster.crash(cluster.run_until_leader())
-    assert "down" not in cluster.explain()
+    assert "since node 5 was lost at 203.4 ms: node 5 has crashed, but" in cluster.explain()
 
 
 def test_the_explanation_mentions_a_violation() -> None:
@@ -183,7 +176,7 @@ def test_the_reason_names_a_former_leader_that_is_still_followed() -> None:
     cluster = el.Cluster(el.RaftLog(3, failure_detector=True), seed=1, initial_leader=1)
     cluster.run_for(100)
     cluster.command(1, "RemoveMember", member=1)
-    assert "still follows node 1, which is up" in cluster.run_until_new_leader(2000).reason
+    assert "node 1 does not act as leader, but" in cluster.run_until_new_leader(2000).reason
 
 
 def test_the_reason_names_a_witness_with_the_newest_log() -> None:
@@ -204,7 +197,7 @@ def test_the_reason_says_that_no_live_voter_may_lead() -> None:
     protocol = el.RaftLog(4, voters=[1, 2, 3], witnesses=[2], priorities=[1, 1, 0, 1])
     cluster = el.Cluster(protocol, seed=1)
     cluster.crash(1)
-    assert "every live voter" in reason(cluster)
+    assert "none of them may run for election" in reason(cluster)
 
 
 @pytest.mark.parametrize("resource", [None, el.Resource()])
@@ -251,11 +244,9 @@ def test_the_default_wait_is_a_minute_or_three_times_the_longest_option(
     assert cluster.now == waits_ms
 
 
-@pytest.mark.parametrize(("protocol", "instead"), [(el.Paxos, "MultiPaxos"), (el.LeLann, "Bully")])
-def test_a_protocol_that_elects_once_says_so_after_its_leader_is_lost(
-    protocol: Any, instead: str
-) -> None:
+@pytest.mark.parametrize("protocol", [el.Paxos, el.LeLann])
+def test_a_protocol_that_elects_once_says_so_after_its_leader_is_lost(protocol: Any) -> None:
     cluster = el.Cluster(protocol(5), seed=9)
     cluster.crash(cluster.run_until_leader(agreed=True))
-    assert instead in cluster.run_until_new_leader().reason
-    assert instead in cluster.run_until_leader().reason
+    assert "elects only once" in cluster.run_until_new_leader().reason
+    assert "elects only once" in cluster.run_until_leader().reason

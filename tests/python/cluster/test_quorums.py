@@ -181,7 +181,7 @@ def test_measures_and_explanations_use_the_rule_of_a_python_protocol(
     cluster.run(until=101)
     assert cluster.metrics["no_connected_leader_ms"] == 100
     cluster.crash(1)
-    assert "not a quorum" in cluster.run_until_leader(1).reason  # type: ignore[union-attr]
+    assert cluster.diagnosis.cause == "no_quorum"
 
 
 def test_paxos_without_a_quorum_says_so() -> None:

@@ -291,7 +291,7 @@ def test_the_title_agrees_with_the_measured_failover(name: str) -> None:
     assert (
         headline(trace, 4000, 1e9) == f"{crash}; {took:,.0f} ms later everyone follows node {new}"
     )
-    assert headline(trace, 4000, 5001) == f"{crash}; nobody leads at 5,001 ms"
+    assert headline(trace, 4000, 5001).startswith(f"{crash}; nobody leads at 5,001 ms; ")
     assert headline(trace, 4000, 4999) == f"Node {old} remains the leader"
 
 

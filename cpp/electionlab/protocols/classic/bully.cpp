@@ -38,7 +38,8 @@ EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
             .heartbeat_interval = options.heartbeat_interval,
             .time_scale = options.leader_timeout,
             .election_time = options.answer_timeout + options.coordinator_timeout,
-            .detection_timer = "leader"};
+            .detection_timer = "leader",
+            .reply_timeout = {options.answer_timeout, "answer timeout"}};
 }
 
 View Bully::view(const State& s, const Context& ctx) {

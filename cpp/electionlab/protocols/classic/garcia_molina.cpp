@@ -33,7 +33,8 @@ EL_SMALL Facts GarciaMolina::facts(const Options& options, NodeId nodes) {
             .time_scale = options.coordinator_timeout,
             .election_time = capped_product(options.answer_timeout, 2 * nodes),
             .detection_timer = "timeout",
-            .timers_drift = true};
+            .timers_drift = true,
+            .reply_timeout = {options.answer_timeout, "answer timeout"}};
 }
 
 View GarciaMolina::view(const State& s, const Context& ctx) {

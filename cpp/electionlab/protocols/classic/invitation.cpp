@@ -55,7 +55,8 @@ EL_SMALL Facts Invitation::facts(const Options& options, NodeId nodes) {
             .election_time = capped_product(options.merge_delay, nodes) +
                              options.invitation_timeout + options.answer_timeout,
             .detection_timer = "timeout",
-            .timers_drift = true};
+            .timers_drift = true,
+            .reply_timeout = {options.answer_timeout, "answer timeout"}};
 }
 
 Epoch Invitation::epoch_of(const GroupNumber& group, NodeId members) {

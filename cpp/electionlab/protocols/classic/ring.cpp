@@ -50,7 +50,8 @@ EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {
             .time_scale = options.leader_timeout,
             .election_time =
                 std::max(options.round_timeout, capped_product(options.ack_timeout, 2 * nodes)),
-            .detection_timer = "leader"};
+            .detection_timer = "leader",
+            .reply_timeout = {options.ack_timeout, "ack timeout"}};
 }
 
 Value Ring::Unacknowledged::to_value() const {

@@ -70,7 +70,8 @@ EL_SMALL Facts MultiPaxos::facts(const Options& options, NodeId nodes) {
             .heartbeat_interval = options.heartbeat_interval,
             .time_scale = options.failure_timeout.max,
             .election_time = capped_product(options.rank_step, is_ranked ? nodes : 0),
-            .detection_timer = "patience"};
+            .detection_timer = "patience",
+            .reply_timeout = {options.failure_timeout.max, "failure timeout"}};
 }
 
 // With an initial leader, every node starts as if it had just heard from that leader in round 1.

@@ -71,7 +71,8 @@ EL_SMALL Facts Paxos::facts(const Options& options, NodeId nodes) {
             .time_scale = options.round_timeout + options.backoff.max,
             .election_time = options.propose_after.max + capped_product(options.stagger, nodes),
             .detection_timer = "propose",
-            .success = options.values.empty() ? Success::leader : Success::value};
+            .success = options.values.empty() ? Success::leader : Success::value,
+            .reply_timeout = {options.round_timeout, "round timeout"}};
 }
 
 // If the run has an initial leader, every node starts as if it had learned that round 1 chose this

@@ -52,7 +52,7 @@ struct PaxosOptions {
     std::vector<NodeId> proposers;
     DurationRange propose_after{ms(0), ms(100)};
     Duration stagger{};
-    std::vector<std::int64_t> values;
+    std::vector<LogValue> values;
     DurationRange backoff{ms(20), ms(100)};
     Duration round_timeout = ms(100);
     Learning learning = Learning::announced;
@@ -71,8 +71,8 @@ struct PaxosOptions {
         option("stagger_ms", self.stagger,
                "Each proposer waits this much longer than the one before it in the list.");
         option("values", self.values,
-               "The value that each node proposes, in the order of `nodes`. If empty, each node "
-               "proposes itself and the chosen node leads.");
+               "The number or text that each node proposes, in the order of `nodes`. If empty, "
+               "each node proposes itself and the chosen node leads.");
         option("backoff_ms", self.backoff,
                "Range of the time that an overtaken proposer waits before it retries. With 0 it "
                "retries immediately, and with equal ends the wait is fixed.");

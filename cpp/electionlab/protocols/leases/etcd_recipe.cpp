@@ -1,6 +1,7 @@
 #include "electionlab/protocols/leases/etcd_recipe.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -73,7 +74,8 @@ EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
             .election_time = options.server_poll + options.deadline_poll + options.promote_extend +
                              options.retry_interval + options.watch_check,
             .resign_command = "Resign",
-            .timers_drift = true};
+            .timers_drift = true,
+            .reply_timeout = {options.retry_interval, "retry interval"}};
 }
 
 View EtcdRecipe::view(const State& s, const Context& ctx) {
@@ -85,6 +87,18 @@ View EtcdRecipe::view(const State& s, const Context& ctx) {
         return {Role::leader, ctx.self, m.revision};
     }
     return {Role::follower, m.leader == ctx.self ? no_node : m.leader, m.leader_revision};
+}
+
+EL_SMALL ElectionState EtcdRecipe::election_state(const State& s, const Options&, NodeId) {
+    std::map<std::int64_t, NodeId> by_age;
+    for (const auto& key : s.disk.store.keys) {
+        by_age[key.create_revision] = key.value;
+    }
+    ElectionState state{.claim = "key", .is_queued = s.memory.member.revision != 0};
+    for (const auto& entry : by_age) {
+        state.queue.push_back(entry.second);
+    }
+    return state;
 }
 
 constexpr std::array<Invariant<EtcdRecipe>, 1> EtcdRecipe::invariants() {

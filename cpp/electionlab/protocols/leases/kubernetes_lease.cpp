@@ -104,7 +104,8 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
         .election_time = capped_product(options.retry_period, 2 + options.jitter_percent / 100) +
                          options.request_timeout,
         .resign_command = "Cancel",
-        .timers_drift = true};
+        .timers_drift = true,
+        .reply_timeout = {options.request_timeout, "request timeout"}};
 }
 
 View KubernetesLease::view(const State& s, const Context& ctx) {
@@ -117,6 +118,10 @@ View KubernetesLease::view(const State& s, const Context& ctx) {
     const Record& known = s.memory.observed;
     const bool other = known.holder != ctx.self;
     return {Role::follower, other ? known.holder : no_node, known.leader_transitions};
+}
+
+EL_SMALL ElectionState KubernetesLease::election_state(const State& s, const Options&, NodeId) {
+    return {.claim = "lease", .queue = {s.disk.exists ? s.disk.record.holder : no_node}};
 }
 
 constexpr std::array<Invariant<KubernetesLease>, 1> KubernetesLease::invariants() {

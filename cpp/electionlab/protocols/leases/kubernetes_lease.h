@@ -217,6 +217,7 @@ struct KubernetesLease {
     static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects);
 
     static View view(const State& s, const Context& ctx);
+    static ElectionState election_state(const State& s, const Options& options, NodeId node);
     static About about();
     static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = kubernetes_lease_display;

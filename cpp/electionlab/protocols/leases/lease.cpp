@@ -59,7 +59,8 @@ EL_SMALL Facts Lease::facts(const Options& options, NodeId) {
             .time_scale = options.lease_ttl,
             .election_time = options.retry_interval.max,
             .resign_command = "Resign",
-            .timers_drift = true};
+            .timers_drift = true,
+            .reply_timeout = {options.lease_ttl, "lease ttl"}};
 }
 
 View Lease::view(const State& s, const Context& ctx) {
@@ -68,6 +69,10 @@ View Lease::view(const State& s, const Context& ctx) {
     }
     const bool leads = s.memory.holder == ctx.self;
     return {leads ? Role::leader : Role::follower, s.memory.holder, s.memory.token};
+}
+
+EL_SMALL ElectionState Lease::election_state(const State& s, const Options&, NodeId) {
+    return {.claim = "lease", .queue = {s.memory.holder}, .has_forgotten = s.memory.waits};
 }
 
 constexpr std::array<Invariant<Lease>, 1> Lease::invariants() {

@@ -95,6 +95,10 @@ View ZkLock::view(const State& s, const Context& ctx) {
     return {Role::follower, m.leader, m.epoch};
 }
 
+EL_SMALL ElectionState ZkLock::election_state(const State& s, const Options&, NodeId) {
+    return {.claim = "znode", .queue = s.disk.service.owners()};
+}
+
 // --- inputs --------------------------------------------------------------------------------------
 
 void ZkLock::on_start(State& s, const Context& ctx, Effects& effects) {

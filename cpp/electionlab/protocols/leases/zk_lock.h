@@ -184,6 +184,7 @@ struct ZkLock {
     static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects);
 
     static View view(const State& s, const Context& ctx);
+    static ElectionState election_state(const State& s, const Options& options, NodeId node);
     static About about();
     static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = zk_lock_display;

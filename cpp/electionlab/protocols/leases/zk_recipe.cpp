@@ -121,6 +121,10 @@ View ZkRecipe::view(const State& s, const Context& ctx) {
     return {Role::follower, m.leader, m.epoch};
 }
 
+EL_SMALL ElectionState ZkRecipe::election_state(const State& s, const Options&, NodeId) {
+    return {.claim = "znode", .queue = s.disk.service.owners(), .is_queued = !s.memory.own.empty()};
+}
+
 // --- inputs --------------------------------------------------------------------------------------
 
 void ZkRecipe::on_start(State& s, const Context& ctx, Effects& effects) {

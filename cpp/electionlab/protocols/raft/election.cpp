@@ -235,7 +235,9 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
         .detection_timer = "election",
         .resign_command = "TransferLeadership",
         .successors = std::move(successors),
-        .leader_check_period = extensions.check_quorum ? quorum_timeout : Duration{}};
+        .leader_check_period = extensions.check_quorum ? quorum_timeout : Duration{},
+        .reply_timeout = {std::max(longest, options.candidate_timeouts.longest()),
+                          "election timeout"}};
 }
 
 template <std::size_t MaxNodes>
@@ -289,34 +291,16 @@ auto Raft<MaxNodes>::warm_disk(const Options& options, NodeId node, NodeId leade
 }
 
 template <std::size_t MaxNodes>
-std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<const View> views) {
-    NodeSet<MaxNodes> voters;
-    std::size_t live = 0;
-    bool has_candidate = false;
-    for (NodeId node = 1; node <= views.size(); ++node) {
-        const Role role = views[node - 1].role;
-        if (role != Role::down && role != Role::paused) {
-            ++live;
-            has_candidate = has_candidate || options.extensions.may_campaign(node);
-            if (options.extensions.may_vote(node)) {
-                voters.insert(node);
-            }
-        }
-    }
-    const auto members = static_cast<NodeId>(views.size());
-    const std::string up = std::to_string(live) + (live == 1 ? " node is up" : " nodes are up");
-    if (!options.extensions.is_quorum(voters, members)) {
-        const NodeId all = options.extensions.voters(members);
-        return "no leader is possible: " + up +
-               (options.extensions.quorum.kind != Quorum::Kind::majority
-                    ? ", which is not a quorum"
-                    : (all < members ? ", " + std::to_string(voters.size()) + " with a vote" : "") +
-                          ", and a quorum of " + std::to_string(all) + " needs " +
-                          std::to_string(quorum_size(all)));
-    }
-    return has_candidate
-               ? ""
-               : "no leader is possible: " + up + ", and none of them may run for election";
+ElectionState Raft<MaxNodes>::election_state(const State& s, const Options& options, NodeId node) {
+    // With these bugs, a voter ignores all or a part of its log's end.
+    const LogEnd end = options.has(RaftMutation::no_log_check) ? LogEnd{} : s.disk.last_log;
+    return {
+        .barred = options.extensions.may_lead(node)        ? ""
+                  : options.extensions.priority(node) == 0 ? "has priority 0"
+                                                           : "is a witness",
+        .epoch = s.disk.current_term,
+        .voted_for = s.disk.voted_for,
+        .log_end = {options.has(RaftMutation::length_only_log_check) ? 0 : end.term, end.index}};
 }
 
 template <std::size_t MaxNodes>

@@ -427,8 +427,7 @@ struct Raft : RaftMessages {
     static bool has_quorum(const Options& options, const NodeGroup& nodes) {
         return options.extensions.is_quorum(nodes, nodes.members);
     }
-    /// Explains why the live nodes cannot elect a leader. Returns an empty string if they can.
-    static std::string why_no_leader(const Options& options, std::span<const View> views);
+    static ElectionState election_state(const State& s, const Options& options, NodeId node);
 
     // --- The interface that `RaftElection` uses. In `Raft`, logs and members never change. ---
     static const LogEnd& last_log(const State& s) { return s.disk.last_log; }

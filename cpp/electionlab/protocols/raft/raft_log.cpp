@@ -307,15 +307,12 @@ bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& messag
     return has_lost_disk(s.disk) || is_useless_refusal || Election::is_stale(s, ctx, message);
 }
 
-// Explains why no leader can be elected. Returns no value for majority quorums, because the
-// simulator finds the reason itself from the nodes' configurations. All other quorums have fixed
-// voters, so the explanation from `Raft` applies to them.
-std::optional<std::string> RaftLog::why_no_leader(const Options& options,
-                                                  std::span<const View> views) {
-    if (options.extensions.quorum.kind == Quorum::Kind::majority) {
-        return std::nullopt;
-    }
-    return Raft<>::why_no_leader(options, views);
+ElectionState RaftLog::election_state(const State& s, const Options& options, NodeId node) {
+    Raft<>::State without_log;
+    without_log.disk.current_term = s.disk.current_term;
+    without_log.disk.voted_for = s.disk.voted_for;
+    without_log.disk.last_log = last_log(s);
+    return Raft<>::election_state(without_log, options, node);
 }
 
 EL_PROTOCOL(raft_log, RaftLog)

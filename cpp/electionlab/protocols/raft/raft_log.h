@@ -248,8 +248,7 @@ struct RaftLog : RaftMessages {
     }
     static bool symmetric(const Options& options);
     static bool is_stale(const State& s, const Context& ctx, const Message& message);
-    static std::optional<std::string> why_no_leader(const Options& options,
-                                                    std::span<const View> views);
+    static ElectionState election_state(const State& s, const Options& options, NodeId node);
 
     // --- The interface that `RaftElection` uses; `Raft` documents it ---
     static LogEnd last_log(const State& s) { return entry_id(s, s.disk.log.last_index()); }

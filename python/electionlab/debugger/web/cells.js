@@ -125,10 +125,11 @@ export class LogCells {
         if (entry && isGap) cell.append("…");
         if (isGap || !entry?.label) return cell;
         const { epoch_word: word } = this.about, { index, term, label, committed } = entry;
+        const text = entry.term_text ?? term;
         const box = make("div", { class: "el-cell", "data-committed": committed,
             "data-configuration": isConfiguration(entry),
-            title: `entry ${index}, ${word} ${term}: ${label}${committed ? ", committed" : ""}` },
-            make("b", { text: term }), label);
+            title: `entry ${index}, ${word} ${text}: ${label}${committed ? ", committed" : ""}` },
+            make("b", { text }), label);
         box.style.setProperty("--el-term", TERM_COLOURS[term % TERM_COLOURS.length]);
         return put(cell, {}, [box]);
     }

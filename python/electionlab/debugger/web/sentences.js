@@ -483,7 +483,8 @@ export function sentencesOf(animation) {
                 " keeps leading. What happens if you crash it?");
         }
     }
-    const stuck = run.live(end).every((n) => !["leader", "paused"].includes(end.nodes[n].role));
+    const stuck = run.live(end).every((n) => !["leader", "paused"].includes(end.nodes[n].role)) &&
+        end.diagnosis?.success !== "value";
     if (animation.ahead && end.event > freeFrom && !Object.keys(end.pending).length && stuck &&
         run.live(end).length) {
         say(end.now, "No timer is running and no message is in flight, so nobody is elected.");

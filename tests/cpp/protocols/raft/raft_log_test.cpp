@@ -241,7 +241,7 @@ TEST_CASE("raft_log: a cluster grows from one to three and shrinks to one", "[ra
     s.change(3, "RemoveMember", 3);
     CHECK(s.has_note("refuses_change_no_leader_left"));
     s.crash(3);
-    CHECK(s->explain().reason == "no leader is possible: no voter is up");
+    CHECK(s->explain().text == "no leader is possible: no voter is up");
     CHECK(s.violations() == 0);
 }
 

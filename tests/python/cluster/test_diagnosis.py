@@ -1,0 +1,131 @@
+"""The engine names the cause of a cluster's state, and every front end shows that answer."""
+
+from __future__ import annotations
+
+import random
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab.debugger import Session
+from electionlab.plot.titles import headline
+from tests.python.cli.helpers import call
+
+A = el.actions
+NAMES = ["a", "b", "c"]
+CRASH, ISOLATE = [A.crash("c")], [A.isolate("c")]
+
+
+@pytest.mark.parametrize(
+    ("protocol", "faults", "wait_ms", "cause", "fields"),
+    [
+        (el.Bully(NAMES), CRASH, 1, "unnoticed", {"node": "c", "nodes": ["a", "b"]}),
+        (el.Bully(NAMES), ISOLATE, 1000, "leaders_apart", {"nodes": ["b", "c"]}),
+        (el.Ring(NAMES), ISOLATE, 2000, "leaders_apart", {"nodes": ["b", "c"]}),
+        (el.MultiPaxos(NAMES), ISOLATE, 1, "leader_cut_off", {"node": "c", "reached": ["c"]}),
+        (el.MultiPaxos(NAMES), [*CRASH, A.pause("a")], 1, "no_quorum", {"voters_up": ["b"]}),
+        (el.Raft(NAMES, witnesses=["a", "b"]), CRASH, 1000, "nobody_eligible", {}),
+        (
+            el.Raft(NAMES, quorum={"weights": [1, 1, 3]}),
+            CRASH,
+            500,
+            "no_quorum",
+            {"voters_up": ["a", "b"]},
+        ),
+        (el.Lease(NAMES), CRASH, 1, "not_expired", {"node": "c"}),
+        (el.KubernetesLease(NAMES), CRASH, 1, "not_expired", {"node": "c"}),
+        (el.EtcdRecipe(NAMES), CRASH, 1, "not_expired", {"node": "c"}),
+        (el.ZkLock(NAMES), CRASH, 1, "not_expired", {"node": "c"}),
+        (el.ZkRecipe(NAMES), [A.pause("c")], 1, "not_expired", {"node": "c"}),
+        (el.Lease(NAMES), ISOLATE, 1, "leader_without_service", {"node": "c"}),
+        (el.ZkRecipe(NAMES), ISOLATE, 2000, "claim_gone", {"node": "c"}),
+    ],
+)
+@pytest.mark.parametrize("resource", [None, el.Resource()])
+def test_the_cause_after_a_fault_of_the_leader(
+    protocol: Any, faults: Any, wait_ms: int, cause: str, fields: Any, resource: Any
+) -> None:
+    actions = [A.at(100, fault) for fault in faults]
+    cluster = el.Cluster(protocol, seed=1, initial_leader="c", actions=actions, resource=resource)
+    cluster.run_for(100 + wait_ms)
+    assert (cluster.diagnosis.cause, cluster.diagnosis.fields) == (cause, fields)
+
+
+@pytest.mark.parametrize(
+    ("network", "cause"),
+    [
+        (el.Network(loss_probability=1), "quorum_unreachable"),
+        (el.Network(one_way_delay_ms=200), "slow_links"),
+        (el.Network(loss_probability=0.9), "message_loss"),
+    ],
+)
+def test_the_page_and_the_plot_get_the_cause_from_the_engine(network: Any, cause: str) -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, network=network)
+    cluster.run_for(1500)
+    found = cluster.diagnosis
+    assert found.cause == cause
+    assert found.reason in headline(cluster.trace, 0, 1500)
+    assert Session(cluster).answer({"do": "state"})["snapshot"]["diagnosis"] == vars(found)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_raft_elects_nobody_exactly_if_that_is_called_impossible(seed: int) -> None:
+    chance = random.Random(seed)
+    logs = [[1] * chance.randrange(3) for _ in range(5)]
+    protocol = chance.choice([el.Raft, el.RaftLog])(5, witnesses=[1, 2], logs=logs)
+    cluster = el.Cluster(protocol, seed=seed)
+    cluster.run_for(1)
+    for node in chance.sample(range(1, 6), chance.randint(1, 2)):
+        cluster.crash(node)
+    cluster.cut(*chance.sample(range(1, 6), 2), both_ways=True)
+    is_possible = cluster.diagnosis.state != "impossible"
+    assert bool(cluster.run_until_leader(10_000)) == is_possible
+
+
+@pytest.mark.parametrize("values", [[7, 8, 9], ["A", "B", "C"]])
+def test_a_chosen_value_is_a_success(values: list[Any]) -> None:
+    cluster = el.Cluster(el.Paxos(3, values=values), seed=1)
+    said = f"{values[1]!r} was chosen in ballot 1.2"
+    assert said in cluster.run_until_leader().reason
+    assert cluster.now < 1000
+    assert {node.chosen["value"] for node in cluster.nodes.values()} == {values[1]}
+    assert (cluster.diagnosis.state, cluster.diagnosis.fields["value"]) == ("decided", values[1])
+    assert said in headline(cluster.trace, 0, 1000)
+
+
+def test_a_run_succeeds_only_if_a_value_is_chosen() -> None:
+    run = ["run", "paxos", "-q", "-n", "3", "-o", 'values=["A","B","C"]']
+    assert "was chosen" in call(*run).stdout
+    call(*run, "--loss", "1", code=1)
+
+
+def test_two_chosen_values_are_no_decision() -> None:
+    alone = {"at_least": 1, "unsafe": True}
+    protocol = el.Paxos(2, values=[7, 8], prepare_quorum=alone, accept_quorum=alone)
+    cluster = el.Cluster(protocol, seed=1, actions=[A.isolate(1)])
+    cluster.run_for(500)
+    assert (cluster.diagnosis.state, cluster.diagnosis.fields["values"]) == ("disputed", [7, 8])
+
+
+@pytest.mark.parametrize(
+    ("arguments", "said"),
+    [
+        ("raft -n 3 --crash leader@500ms --crash follower@500ms", "no leader is possible"),
+        ("bully --crash leader@500ms --until 550ms", "nodes 1, 2, 3 and 4 still follow it"),
+    ],
+)
+def test_the_summary_of_a_run_without_a_leader_is_the_diagnosis(arguments: str, said: str) -> None:
+    out = call("run", "-q", *arguments.split(), code=1).stdout
+    assert said in out
+    assert "node follows it" not in out
+
+
+@pytest.mark.parametrize("protocol", [el.Paxos(3), el.MultiPaxos(NAMES)])
+def test_a_ballot_is_written_in_one_way(protocol: Any) -> None:
+    cluster = el.Cluster(protocol, seed=1)
+    leader = cluster.run_until_leader(agreed=True)
+    trace = cluster.trace
+    for shown in (cluster.explain(), leader, cluster.nodes[leader], trace, trace.to_mermaid()):
+        assert cluster.shown_values(leader)["promised"] in str(shown)
+        assert str(leader.epoch) not in str(shown)
