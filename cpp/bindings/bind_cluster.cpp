@@ -496,6 +496,18 @@ void bind_cluster(py::module_& m) {
             },
             py::arg("epoch"), "An epoch as a person reads it.")
         .def(
+            "_time_limit_ms", [](const Cluster& c) { return c.time_limit().to_ms(); },
+            "The default limit of a wait that begins now.")
+        .def(
+            "_run_until_settled",
+            [](Cluster& c, double within_ms, const py::function& advance) {
+                const ClusterGuard guard(c, Cluster::Use::between_events);
+                return c.run_until_settled(
+                    c.now() + duration_from_ms(within_ms, "within_ms"),
+                    [&](Instant until) { return advance(until.to_ms()).cast<bool>(); });
+            },
+            py::arg("within_ms"), py::arg("advance"), "See electionlab.Cluster.run_until_settled.")
+        .def(
             "_new_leader_id",
             [](const Cluster& c, const Awaited& wanted) {
                 return c.new_leader(new_leader_of(wanted));

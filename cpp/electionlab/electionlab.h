@@ -108,13 +108,16 @@ class Cluster {
     std::optional<Event> step();
     void run_for(Duration span);
     /// Runs until a node acts as leader, which may be true already. Returns that node, or `no_node`
-    /// if the time is up.
-    NodeId run_until_leader(Duration within = seconds(60));
+    /// if the time is up. By default, the limit follows from the protocol's time scale.
+    NodeId run_until_leader(std::optional<Duration> within = {});
     /// Like `run_until_leader`, but every live member must also follow the leader.
-    NodeId run_until_agreed(Duration within = seconds(60));
+    NodeId run_until_agreed(std::optional<Duration> within = {});
     /// Like `run_until_leader`, but waits for the next election. Use it after a partition, because
     /// the old leader may still act as leader.
-    NodeId run_until_new_leader(Duration within = seconds(60));
+    NodeId run_until_new_leader(std::optional<Duration> within = {});
+    /// Runs until all faults have been noticed, those that end have ended, and the leaders no
+    /// longer change. Returns false if the time is up before that.
+    bool run_until_settled(std::optional<Duration> within = {});
     /// Applies an action now. Returns false if it had no effect, like the crash of a node that is
     /// down.
     bool act(const Action& action);
@@ -145,10 +148,12 @@ class Cluster {
 struct Trials {
     std::int64_t count = 1000;      ///< from 1 to 1,000,000,000
     std::optional<Action> fault{};  ///< the measurement starts at this fault
-    /// The range from which each trial draws the time of the fault. Only a fault may have it.
-    DurationRange fault_at{};
+    /// The range from which each trial draws the time of the fault. Only a fault may have it. By
+    /// default, a leader is elected first, and the fault comes one to two settling times later.
+    std::optional<DurationRange> fault_at{};
     Until until = Until::agreed;
-    Duration horizon = seconds(60);  ///< the time limit of the measurement
+    /// The time limit of the measurement. By default it follows from the protocol's time scale.
+    std::optional<Duration> horizon{};
     /// Whether a trial with a fault is measured only if that fault begins a failover.
     bool only_leaderless = true;
     int threads = 0;  ///< from 0 (all cores) to 1024; the results do not depend on it

@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'trial_totals', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -332,6 +332,10 @@ class Cluster:
         """
         See electionlab.Cluster.run.
         """
+    def _run_until_settled(self, within_ms: typing.SupportsFloat | typing.SupportsIndex, advance: collections.abc.Callable[..., typing.Any]) -> bool:
+        """
+        See electionlab.Cluster.run_until_settled.
+        """
     def _services(self) -> list[str]:
         """
         The names of the services, in the order of their ids.
@@ -347,6 +351,10 @@ class Cluster:
     def _start_trial(self, trial: typing.SupportsInt | typing.SupportsIndex) -> None:
         """
         Resets the cluster to run another trial of the same seed. Requires record=False.
+        """
+    def _time_limit_ms(self) -> float:
+        """
+        The default limit of a wait that begins now.
         """
     def _trace_copy(self) -> Trace:
         """
@@ -537,10 +545,6 @@ def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg
     """
     Rebuilds a pickled Event or PendingEvent.
     """
-def action_times(experiment: dict[str, typing.Any], seed: typing.SupportsInt | typing.SupportsIndex, trial: typing.SupportsInt | typing.SupportsIndex) -> list[typing.Any]:
-    """
-    Returns the actions of one trial of `run_trials` in order, as pairs of the time in ms and the index in the experiment's moments.
-    """
 def actions_with(property: str) -> list[str]:
     """
     The kinds of action that have a property, such as 'is_fault'.
@@ -648,6 +652,10 @@ def phi_of_deviations(z: typing.Annotated[numpy.typing.ArrayLike, numpy.float64]
     """
     -log10 of the probability that a standard normal exceeds z, identical on every machine.
     """
+def plan_trial(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], experiment: dict[str, typing.Any], trial: typing.SupportsInt | typing.SupportsIndex | None = None) -> tuple[typing.Any, ...]:
+    """
+    Returns the settling time and the horizon of `run_trials` in ms, and the actions of one trial. Each action has the fields of the engine's TrialRunner::Applied.
+    """
 def run_scenario(text: str, between: typing.Any = None) -> str:
     """
     Runs a scenario and returns its text with every output replaced by what the engine prints. The result equals the input if the scenario passes. Periodically calls `between`, which may raise an exception to stop the run.
@@ -698,4 +706,5 @@ roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
 session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'partition', 'pause', 'resign', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'start_election', 'tick']
 signs: list[typing.Any] = ['beat', 'ack', 'ask', 'entries', 'yes', 'no', 'lead']
-trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'committed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'no_commit_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'event_count', 'old_leader', 'leader', 'measured', 'censored', 'violated']
+trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'committed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'no_commit_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'event_count', 'old_leader', 'leader', 'measured', 'censored', 'violated', 'lower_bounds']
+trial_totals: list[typing.Any] = ['no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'no_commit_ms']

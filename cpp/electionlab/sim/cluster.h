@@ -71,6 +71,13 @@ class Cluster {
     virtual bool run(Instant until, std::int64_t max_steps, StopWhen stop,
                      const std::function<bool(const Event&)>& watch) = 0;
 
+    /// The default limit of a wait that begins now (see waits.h).
+    [[nodiscard]] virtual Duration time_limit() const = 0;
+    /// Runs until the cluster has settled (see waits.h) with a success or without a chance of one,
+    /// but at most until `end`. Returns whether it has. `advance` must run the cluster up to a
+    /// time, and may return false to give up.
+    virtual bool run_until_settled(Instant end, const std::function<bool(Instant)>& advance) = 0;
+
     /// Resets the cluster to time 0 for another run. The seed stays the same, but the new `trial`
     /// number gives the run different random numbers. Resetting is faster than making a new
     /// cluster. Throws `InvalidArgument` if the cluster records its history.

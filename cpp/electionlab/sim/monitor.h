@@ -119,6 +119,9 @@ class Monitor {
     /// Whether there is exactly one acting leader, all live members follow it, and no member is
     /// still waiting to start.
     [[nodiscard]] bool agreed() const { return agreed_; }
+    /// Whether some leader is followed by a quorum, and whether some leader reaches one.
+    [[nodiscard]] bool has_majority_leader() const { return majority_; }
+    [[nodiscard]] bool has_connected_leader() const { return connected_; }
     /// The leader whose loss would begin a failover, or `no_node` during a failover.
     [[nodiscard]] NodeId incumbent() const { return incumbent_; }
     /// Whether there is an incumbent, and `is_agreed_on` holds for it.

@@ -8,6 +8,7 @@
 
 #include "electionlab/core/random.h"
 #include "electionlab/sim/livelock_guard.h"
+#include "electionlab/sim/waits.h"
 
 namespace electionlab {
 namespace {
@@ -19,10 +20,10 @@ constexpr std::int64_t slice = 4096;
 // Returns the latest possible time of a trial's first action, such as a crash. All trials begin
 // with the same events (`SharedPrefix`), which are simulated in advance up to this time. Returns a
 // negative time if there are no actions. Nothing is then simulated in advance, because a trial may
-// end at any event. Trials with different initial leaders share nothing either.
+// end at any event. The same holds while a trial waits for its first leader.
 Instant latest_first_action(const Experiment& experiment) {
     Instant latest =
-        experiment.moments.empty() || !experiment.leaders.empty() ? Instant{-1} : Instant::never();
+        experiment.moments.empty() || experiment.elects_first ? Instant{-1} : Instant::never();
     for (const Experiment::TimedAction& moment : experiment.moments) {
         latest = std::min(latest, Instant{} + moment.at.max);
     }
@@ -49,13 +50,125 @@ bool aims_at_leader(const Action& action) {
            });
 }
 
+// Returns the partition of a moment with a `leader_side`. Services are on the other side, and a
+// resource keeps its links to both.
+EL_SMALL Action leader_partition(const Simulation& simulation,
+                                 const Experiment::TimedAction& moment, RandomStream random) {
+    const Quorums& quorums = simulation.quorums();
+    const Configuration& current = simulation.monitor().configuration();
+    const NodeId members = simulation.members(), leader = simulation.leader();
+    std::vector<NodeId> order{leader}, rest;
+    for (NodeId k = 0; k + 1 < members; ++k) {
+        const NodeId node = (leader + k) % members + 1;
+        (quorums.is_voter(node, current) ? order : rest).push_back(node);
+    }
+    const auto voters = static_cast<NodeId>(order.size());
+    for (NodeId k = 1; moment.random_side && k < voters; ++k) {
+        std::swap(order[k], order[uniform_integer(random.word(k), k, voters - 1)]);
+    }
+    order.insert(order.end(), rest.begin(), rest.end());
+    std::vector<NodeId> place(simulation.actors() + 1, members);
+    for (NodeId k = 0; k < members; ++k) {
+        place[order[k]] = k;
+    }
+    const auto is_quorum = [&](NodeId count, bool of_leader) {
+        return quorums.has_quorum(
+            [&](NodeId node) { return node < place.size() && (place[node] < count) == of_leader; },
+            current);
+    };
+    NodeId size = *moment.leader_side;
+    if (size == 0 && quorums.kind() == QuorumKind::service) {
+        // No set of members is a quorum without the services, so any size would do.
+        size = std::max<NodeId>(1, (members - 1) / 2);
+    } else if (size == 0) {
+        if (is_quorum(1, true)) {
+            invalid("leader", show(simulation.config().labels.label(leader)),
+                    "is a quorum by itself, so no partition puts it in a minority; choose another "
+                    "leader, or give leader_side");
+        }
+        do {
+            ++size;
+        } while (size + 1 < voters && !is_quorum(size + 1, true) && is_quorum(size + 1, false));
+    }
+    Action partition{.kind = ActionKind::partition};
+    partition.groups.resize(2);
+    for (NodeId node = 1; node <= members; ++node) {
+        partition.groups[place[node] < size ? 0 : 1].push_back(node);
+    }
+    partition.groups[1].insert(partition.groups[1].end(), quorums.services().begin(),
+                               quorums.services().end());
+    return partition;
+}
+
+// Returns the latest time at which an action that is applied at `at` is known to have ended.
+EL_SMALL Duration end_of(const Action& action, Duration at) {
+    if (action.kind == ActionKind::at_random && action.plan.until != Instant::never()) {
+        return std::max(at, action.plan.until - Instant{});
+    }
+    return action.inner ? end_of(*action.inner, std::max(at, action.at - Instant{}))
+                        : at + action.repair_after.value_or(Duration{});
+}
+
+// Returns the longest time from a trial's first action until the end of its last fault.
+EL_SMALL Duration span_of_faults(const Experiment& experiment, const SimulationConfig& config) {
+    Duration first = experiment.moments.empty() ? Duration{} : longest_duration, last;
+    std::vector<Duration> latest;
+    for (const Experiment::TimedAction& moment : experiment.moments) {
+        const Duration at = moment.at.max + (moment.after < 0 ? Duration{} : latest[moment.after]);
+        latest.push_back(std::min(at, longest_duration));
+        first = std::min(first, at);
+        last = std::max(last, end_of(moment.action, at));
+    }
+    for (const Action& action : config.actions) {
+        last = std::max(last, end_of(action, {}));
+    }
+    return last - first;
+}
+
+// These masks follow the order of `trial_totals`.
+constexpr std::uint16_t all_totals = (1 << std::size(trial_totals)) - 1;
+constexpr std::uint16_t all_but_commits = all_totals >> 1;
+
+EL_HOT std::uint16_t growing_times(const Monitor& monitor) {
+    return static_cast<std::uint16_t>(int{monitor.acting().empty()} |
+                                      !monitor.has_majority_leader() << 1 | !monitor.agreed() << 2 |
+                                      !monitor.has_connected_leader() << 3 |
+                                      (monitor.acting_leaders() > 1) << 4);
+}
+
+EL_SMALL std::uint16_t grown_totals(const Measures& a, const Measures& b) {
+    int mask = 0, bit = 0;
+    for (const auto time :
+         {&Measures::no_leader, &Measures::no_majority_leader, &Measures::no_agreed_leader,
+          &Measures::no_connected_leader, &Measures::split_brain}) {
+        mask |= (a.*time != b.*time) << bit++;
+    }
+    for (const auto count :
+         {&Measures::candidacies, &Measures::epochs_with_candidates, &Measures::split_votes}) {
+        mask |= (a.*count != b.*count) << bit++;
+    }
+    return static_cast<std::uint16_t>(mask);
+}
+
 }  // namespace
 
 TrialRunner::TrialRunner(Simulation simulation, std::shared_ptr<const Experiment> experiment)
     : simulation_(std::move(simulation)),
       experiment_(std::move(experiment)),
-      prefix_(simulation_, latest_first_action(*experiment_)),
+      prefix_(simulation_, simulation_.facts().success == Success::value
+                               ? Instant{-1}
+                               : latest_first_action(*experiment_)),
+      chooses_value_(simulation_.facts().success == Success::value),
       seed_(simulation_.config().seed) {
+    // Without a declared time scale, the waits depend on the timers that the nodes set at their
+    // start. A fixed seed keeps them equal in all trials.
+    simulation_.reset(0, 0);
+    if (simulation_.facts().time_scale.ns == 0) {
+        simulation_.run(Instant{}, simulation_.actors());
+    }
+    settling_time_ = settling_time(simulation_);
+    horizon_ = experiment_->horizon.value_or(
+        time_limit(simulation_, span_of_faults(*experiment_, simulation_.config())));
     baseline_.incumbent = simulation_.config().initial_leader;
     baseline_.was_agreed = baseline_.incumbent != no_node;
 }
@@ -105,32 +218,109 @@ bool TrialRunner::run_until(Simulation& simulation, Instant until, const Stop& s
     }
 }
 
-// Runs a trial up to its last action. Returns false if the trial was cancelled.
+// Like `run_until`, for a protocol that chooses a value. No view shows a decision, so it looks
+// after every event. With `stops`, it ends at the experiment's goal.
+bool TrialRunner::run_for_value(Simulation& simulation, Instant until, bool stops,
+                                bool& found) const {
+    const auto stop = [&](const Simulation& running) {
+        const NodeId node = running.last_event().node;
+        if (first_decision_ == Instant::never() && node != no_node && node <= running.members() &&
+            running.decision(node)) {
+            first_decision_ = running.now();
+        }
+        if (first_decision_ != Instant::never() && all_decided_ == Instant::never() &&
+            running.has_decided()) {
+            all_decided_ = running.now();
+        }
+        return stops && has_reached_goal(running);
+    };
+    found = stop(simulation);
+    for (LivelockGuard livelock(simulation.actors()); !found && simulation.next_time() <= until;) {
+        if (cancelled_->load(std::memory_order_relaxed)) {
+            return false;
+        }
+        found = simulation.run(until, slice, stop);
+        livelock.count(simulation.now(), slice);
+    }
+    return true;
+}
+
+bool TrialRunner::has_reached_goal(const Simulation& simulation) const {
+    const Until until = experiment_->until;
+    if (!chooses_value_) [[likely]] {
+        return is_over(simulation, until);
+    }
+    for (NodeId node = 1; until == Until::elected && node <= simulation.members(); ++node) {
+        if (simulation.decision(node)) {
+            return true;
+        }
+    }
+    return until == Until::agreed && simulation.has_decided();
+}
+
+// Runs the trial up to the time `until`. Returns false if it was cancelled, as do the functions
+// below.
+bool TrialRunner::advance(Instant until) {
+    bool found = false;
+    if (chooses_value_
+            ? !run_for_value(simulation_, until, false, found)
+            : simulation_.next_time() <= until && !run_until(simulation_, until, nullptr, found)) {
+        return false;
+    }
+    simulation_.wait_until(until);
+    return true;
+}
+
+// Runs until a leader is elected, and makes the times of the actions count from then.
+bool TrialRunner::await_first_leader() {
+    const auto leads = [](const Simulation& running) { return is_over(running, Until::elected); };
+    const Instant end = Instant{} + std::max(horizon_, time_limit(simulation_));
+    bool found = false;
+    if (!run_until(simulation_, end, leads, found)) {
+        return false;
+    }
+    for (auto& due : due_) {
+        due.first = simulation_.now() + (due.first - Instant{});
+    }
+    return true;
+}
+
+// Runs a trial up to its last action.
 bool TrialRunner::apply_actions(std::uint64_t trial) {
     const Experiment& experiment = *experiment_;
     experiment.draw_times(seed_, trial, due_);
-    if (!experiment.leader_ids.empty()) {
-        const auto turn = static_cast<std::size_t>(trial % experiment.leader_ids.size());
-        simulation_.set_initial_leader(baseline_.incumbent = experiment.leader_ids[turn]);
-    }
     if (due_.empty()) {
         simulation_.reset(seed_, trial);
     } else {
         prefix_.start(simulation_, seed_, trial, due_.front().first);
     }
+    first_decision_ = all_decided_ = Instant::never();
+    if (experiment.elects_first && !await_first_leader()) {
+        return false;
+    }
     baseline_.measured = true;
-    bool found = false;
+    baseline_.must_settle = baseline_.is_cut_short = false;
     const Monitor& monitor = simulation_.monitor();
+    Instant end = Instant::never();
     for (const auto& [at, k] : due_) {
-        if (simulation_.next_time() <= at && !run_until(simulation_, at, nullptr, found)) {
-            return false;
+        // The limit moves if a failover has begun after the start of the measurement.
+        for (; !baseline_.is_cut_short; end = limit()) {
+            if (!advance(std::min(at, end))) {
+                return false;
+            }
+            if (at <= end) [[likely]] {
+                break;
+            }
+            baseline_.is_cut_short = limit() <= end;
         }
-        simulation_.wait_until(at);
-        const std::vector<Action>& actions = experiment.moments[k].actions;
-        const Action& action = actions[static_cast<std::size_t>(trial % actions.size())];
-        const bool starts_measuring = static_cast<std::int64_t>(k) == experiment.from;
-        const bool is_fault = starts_measuring || (experiment.from < 0 && k == due_.front().second);
-        if (starts_measuring) {
+        if (baseline_.is_cut_short) {
+            break;
+        }
+        const Experiment::TimedAction& moment = experiment.moments[k];
+        const std::size_t elections = monitor.elections().size();
+        const bool is_fault = experiment.from < 0 ? k == due_.front().second
+                                                  : static_cast<std::int64_t>(k) == experiment.from;
+        if (is_fault) {
             simulation_.settle();
             if (simulation_.protocol().has().log) {
                 simulation_.restart_commit_watch();
@@ -138,22 +328,38 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
             baseline_.from = at;
             baseline_.measures = monitor.measures();
             baseline_.sent = simulation_.messages_sent();
-        }
-        if (is_fault) {
-            baseline_.elections = monitor.elections().size();
+            baseline_.elections = elections;
             baseline_.incumbent = monitor.incumbent();
             baseline_.was_agreed = monitor.elections().back().agreed != Instant::never();
+            end = at + horizon_;
         }
         // A script gets an error for some such actions, but one trial must not end a sweep.
-        const bool misses = monitor.acting().empty() && aims_at_leader(action);
-        if (!misses) {
-            simulation_.apply(action);
+        const bool misses =
+            monitor.acting().empty() && (moment.leader_side || aims_at_leader(moment.action));
+        if (applied_ != nullptr) [[unlikely]] {
+            applied_->push_back({at, k, misses, {}});
         }
-        if ((is_fault && misses) || (starts_measuring && experiment.only_leaderless &&
-                                     monitor.elections().size() == baseline_.elections)) {
+        if (!misses && moment.leader_side) [[unlikely]] {
+            const Action split = leader_partition(
+                simulation_, moment,
+                random_stream(trial_key(seed_, trial), no_node, Purpose::scenario, 1));
+            simulation_.apply(split);
+            if (applied_ != nullptr) {
+                applied_->back().sides = split.groups;
+            }
+        } else if (!misses) {
+            simulation_.apply(moment.action);
+        }
+        const bool begins_failover = monitor.elections().size() > elections;
+        if (is_fault && (misses || (experiment.only_leaderless && !begins_failover))) {
             baseline_.measured = false;
             break;
         }
+        // A successor shows that the leader's crash was noticed, so there is nothing left to wait
+        // for. A trigger has no effect before it schedules its action.
+        const ActionKind kind = moment.action.kind;
+        baseline_.must_settle |=
+            !(kind == ActionKind::crash && begins_failover) && kind != ActionKind::when;
     }
     return true;
 }
@@ -179,37 +385,116 @@ bool TrialRunner::run_to_end(Simulation& simulation, Instant end, bool& found) c
         return is_over(running, until);
     };
     found = stop(simulation);
-    if (!found && !run_until(simulation, end, stop, found)) {
+    if (chooses_value_ ? !run_for_value(simulation, end, true, found)
+                       : !found && !run_until(simulation, end, stop, found)) {
         return false;
     }
-    // The last action may come after the horizon, and the trial then ends with that action.
     if (!found && end > simulation.now()) {
         simulation.wait_until(end);
     }
     return true;
 }
 
-// Runs one trial and writes its results to `row` of the table. Returns false if the trial was
-// cancelled.
+// Returns the time at which the trial must end. The horizon is reported as the lower bound of an
+// unfinished failover, so such a failover must have lasted that long.
+Instant TrialRunner::limit() const {
+    const bool is_waiting = experiment_->until != Until::horizon && !has_reached_goal(simulation_);
+    const Failover* const failover = is_waiting ? first_failover() : nullptr;
+    return (failover != nullptr ? failover->lost : baseline_.from) + horizon_;
+}
+
+// Runs until the cluster has settled at its goal, or until the limit. Sets `found` if it is then at
+// its goal, and notes which totals could still grow.
+bool TrialRunner::settle(bool& found) {
+    const Instant end = baseline_.from + horizon_;
+    Measures before;
+    for (Settling settling; simulation_.now() <= end;) {
+        simulation_.settle();
+        const std::optional<Instant> next = settling.next_check(simulation_);
+        if (!next && (found = has_reached_goal(simulation_))) {
+            if (!simulation_.has_endless_plan()) {
+                lower_bounds_ = grown_totals(before, simulation_.monitor().measures());
+            }
+            return true;
+        }
+        before = simulation_.monitor().measures();
+        if (next ? !advance(std::min(*next, end)) : !run_to_end(simulation_, end, found)) {
+            return false;
+        }
+        if (next ? *next > end : !found) {
+            break;
+        }
+    }
+    lower_bounds_ = all_totals;
+    return run_to_end(simulation_, limit(), found);
+}
+
+// Runs one trial and writes its results to `row` of the table.
 bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t row) {
-    bool found = true;
-    if (!apply_actions(trial) ||
-        (baseline_.measured &&
-         !run_to_end(simulation_, baseline_.from + experiment_->horizon, found))) {
+    if (!apply_actions(trial)) {
         return false;
     }
-    // The horizon is reported as the lower bound of an unfinished failover, so it must have lasted
-    // that long.
-    if (!found && experiment_->until != Until::horizon) {
-        const Failover* const failover = first_failover();
-        if (failover != nullptr &&
-            !run_to_end(simulation_, failover->lost + experiment_->horizon, found)) {
+    const Monitor& monitor = simulation_.monitor();
+    const Until until = experiment_->until;
+    // A scheduled fault, such as a restart, needs time to act as well.
+    const auto must_settle = [&] {
+        const Instant scheduled = simulation_.last_scheduled();
+        return until != Until::horizon &&
+               (baseline_.must_settle ||
+                (scheduled.ns >= 0 && scheduled + settling_time_ > simulation_.now()));
+    };
+    bool found = true;
+    lower_bounds_ = 0;
+    if (baseline_.is_cut_short) [[unlikely]] {
+        found = has_reached_goal(simulation_);
+        lower_bounds_ = all_totals;
+    } else if (baseline_.measured) {
+        if (!run_to_end(simulation_, baseline_.from + horizon_, found) ||
+            (!found && !run_to_end(simulation_, limit(), found))) {
             return false;
+        }
+        if (until == Until::horizon) [[unlikely]] {
+            // Under endless faults, or none, the totals of a fixed time are what the caller asks
+            // for.
+            if (!due_.empty() && !simulation_.has_endless_plan()) {
+                lower_bounds_ = simulation_.last_scheduled() > simulation_.now()
+                                    ? all_totals
+                                    : growing_times(monitor);
+            }
+        } else if (!found) {
+            lower_bounds_ = all_totals;
+        } else if (must_settle()) [[unlikely]] {
+            if (!settle(found)) {
+                return false;
+            }
+        } else if (!chooses_value_) {
+            lower_bounds_ = monitor.agreed() ? growing_times(monitor) : all_but_commits;
         }
     }
     simulation_.settle();
     write_row(found, table, row);
+    table.lower_bounds[row] = lower_bounds_;
+    if (chooses_value_ && baseline_.measured) [[unlikely]] {
+        const auto time_to = [&](Instant t) {
+            return t == Instant::never() || t < baseline_.from ? none
+                                                               : (t - baseline_.from).to_ms();
+        };
+        table.elected_ms[row] = time_to(first_decision_);
+        table.agreed_ms[row] = time_to(all_decided_);
+        table.no_leader_ms[row] = table.no_majority_leader_ms[row] =
+            table.no_agreed_leader_ms[row] = table.no_connected_leader_ms[row] =
+                table.split_brain_ms[row] = none;
+    }
     return true;
+}
+
+EL_SMALL std::vector<TrialRunner::Applied> TrialRunner::actions_of(std::uint64_t trial) {
+    static const std::atomic<bool> never{false};
+    std::vector<Applied> applied;
+    applied_ = &applied;
+    start(trial, never);
+    applied_ = nullptr;
+    return applied;
 }
 
 std::optional<Instant> TrialRunner::start(std::uint64_t trial, const std::atomic<bool>& cancelled) {

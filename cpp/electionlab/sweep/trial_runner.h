@@ -28,6 +28,20 @@ class TrialRunner {
     /// Runs a trial up to its last action, and leaves it in `simulation()`. Returns the time at
     /// which the measurement starts, or nullopt if the trial is not measured or was cancelled.
     std::optional<Instant> start(std::uint64_t trial, const std::atomic<bool>& cancelled);
+
+    /// One of the experiment's moments, as it came about in a trial.
+    struct Applied {
+        Instant at;
+        std::size_t moment;
+        bool is_skipped;  ///< whether it was aimed at the leader while nobody led
+        std::vector<std::vector<NodeId>> sides;  ///< those of a moment with a `leader_side`
+    };
+    /// Like `start`, but returns what a `Cluster` must do to repeat the trial.
+    std::vector<Applied> actions_of(std::uint64_t trial);
+    /// The experiment's horizon, or else the one that the engine has derived.
+    [[nodiscard]] Duration horizon() const { return horizon_; }
+    /// The settling time of the cluster before any fault.
+    [[nodiscard]] Duration initial_settling_time() const { return settling_time_; }
     [[nodiscard]] const Simulation& simulation() const { return simulation_; }
     /// Continues a copy of a started trial. Returns true if the copy reaches the time `end` before
     /// it meets the experiment's end condition, and before it is cancelled.
@@ -45,11 +59,21 @@ class TrialRunner {
         NodeId incumbent = no_node;
         bool was_agreed = false;  ///< whether the last of these elections was agreed by then
         bool measured = true;
+        /// Whether there was an action whose effect may come after the goal is reached.
+        bool must_settle = false;
+        bool is_cut_short = false;  ///< whether some actions lie beyond the horizon
     };
 
     template <class Stop>
     bool run_until(Simulation& simulation, Instant until, const Stop& stop, bool& found) const;
+    EL_COLD bool run_for_value(Simulation& simulation, Instant until, bool stops,
+                               bool& found) const;
+    EL_HOT bool advance(Instant until);
+    EL_COLD bool await_first_leader();
     EL_HOT bool apply_actions(std::uint64_t trial);
+    EL_COLD bool settle(bool& found);
+    [[nodiscard]] EL_HOT bool has_reached_goal(const Simulation& simulation) const;
+    [[nodiscard]] Instant limit() const;
     EL_HOT bool run_to_end(Simulation& simulation, Instant end, bool& found) const;
     [[nodiscard]] EL_HOT const Failover* first_failover() const;
     bool run_trial(std::uint64_t trial, TrialTable& table, std::size_t row);
@@ -58,6 +82,9 @@ class TrialRunner {
     Simulation simulation_;
     std::shared_ptr<const Experiment> experiment_;
     SharedPrefix prefix_;
+    Duration settling_time_;
+    Duration horizon_;
+    bool chooses_value_;
     std::uint64_t seed_;
     // The actions of the current trial, sorted by time. Each pair holds the time of an action and
     // the action's index in `Experiment::moments`.
@@ -65,6 +92,10 @@ class TrialRunner {
     // The time and the counters at the start of the measurement. They keep their default values if
     // the measurement starts at time 0.
     Baseline baseline_;
+    std::uint16_t lower_bounds_ = 0;
+    // When the first member knew the chosen value, and when all did.
+    mutable Instant first_decision_, all_decided_;
+    std::vector<Applied>* applied_ = nullptr;
     const std::atomic<bool>* cancelled_ = nullptr;
 };
 

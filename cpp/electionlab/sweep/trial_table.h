@@ -10,7 +10,8 @@
 
 namespace electionlab {
 
-/// The condition that ends a trial after all its actions have been applied.
+/// The goal of a trial. Unless its only fault is the crash of the leader, the trial also waits
+/// until the cluster has settled (see sim/waits.h). A chosen value takes the place of a leader.
 enum class Until : std::uint8_t {
     agreed,   ///< every live member that reaches the incumbent follows it
     elected,  ///< there is an incumbent, which is a leader that is not cut off
@@ -19,6 +20,12 @@ enum class Until : std::uint8_t {
     /// A new log entry has been committed since the measurement began.
     committed,
 };
+
+/// The measures that add up during a trial, in the order of the bits of `TrialTable::lower_bounds`.
+inline constexpr std::string_view trial_totals[] = {
+    "no_leader_ms",   "no_majority_leader_ms", "no_agreed_leader_ms",    "no_connected_leader_ms",
+    "split_brain_ms", "candidacies",           "epochs_with_candidates", "split_votes",
+    "leaderships",    "leader_changes",        "false_elections",        "no_commit_ms"};
 
 /// An allocator that leaves new elements uninitialised. Resizing the result arrays therefore does
 /// not touch their memory. The worker threads touch it first, so they share that cost.
@@ -77,6 +84,8 @@ struct TrialTable {
     /// met.
     TrialColumn<std::uint8_t> censored;
     TrialColumn<std::uint8_t> violated;  ///< 1 if an invariant was violated
+    /// Bit i is set if the end of the trial cut `trial_totals[i]` short.
+    TrialColumn<std::uint16_t> lower_bounds;
 
     /// Calls `visit(name, column)` for each column.
     template <class Self, class Visit>
@@ -107,6 +116,7 @@ struct TrialTable {
         visit("measured", self.measured);
         visit("censored", self.censored);
         visit("violated", self.violated);
+        visit("lower_bounds", self.lower_bounds);
     }
     void resize(std::size_t trials) {
         for_each(*this, [&](std::string_view, auto& column) { column.resize(trials); });

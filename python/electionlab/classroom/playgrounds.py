@@ -242,7 +242,6 @@ def _describe_protocol(
         "sizes": {
             nodes: {
                 "leader": point["config"]["initial_leader"],
-                "leaders": point["experiment"].get("leaders"),
                 "positions": places_of(Cluster(variant, seed=0).trace, None),
             }
             for nodes, (variant, point) in sizes.items()

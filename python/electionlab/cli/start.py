@@ -49,10 +49,6 @@ from electionlab.traces.file_format import read_trace_file
 from electionlab.traces.narration import narrate
 from electionlab.traces.trace import ReplayError
 
-#: How long `run` waits after the last fault for all nodes to agree on a leader, in ms. The option
-#: --until overrides this limit.
-SETTLE_MS = 5_000.0
-
 _PROTOCOL_HEADING = Heading("Options for a protocol")
 _SCENARIOS_HEADING = Heading("Options for scenario files")
 
@@ -131,8 +127,8 @@ def run(
         str,
         typer.Option(
             metavar="TIME",
-            help="Stop at this time. By default the run continues after the last fault until all "
-            "live nodes follow one leader, for at most 5s.",
+            help="Stop at this time. By default the run continues until its faults have been "
+            "noticed and the cluster has settled, within a limit that follows from the timeouts.",
         ),
         _PROTOCOL_HEADING,
     ] = "",
@@ -226,12 +222,13 @@ def run(
     )
     if end_ms is not None:
         cluster.run(until=end_ms)
-    else:
-        cluster.run(until=max((end for _, end, _ in actions), default=0.0))
-        if cluster.diagnosis.state == "cut_off":
-            cluster.run_until_new_leader(SETTLE_MS, agreed=True)
-        else:
-            cluster.run_until_leader(SETTLE_MS, agreed=True)
+    elif not actions:
+        cluster.run_until_leader(agreed=True)
+    elif not cluster.run_until_settled():
+        typer.echo(
+            f"The run had not settled at {cluster.now:g} ms, so its totals are lower bounds.",
+            err=True,
+        )
     if trace is not None:
         write_file("trace", trace, cluster.trace.save)
     report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)

@@ -213,9 +213,9 @@ def warn_if_learning(policies: Iterable[TimeoutPolicy | None]) -> None:
         if policy is not None and policy._observes():
             warnings.warn(
                 f"timeout_policy: {type(policy).__name__} defines observe, and may be measured "
-                "before it has learned. Give warm_up_ms to the experiment or to needless_elections "
-                "(start_ms to rolling_restart), and raise it until the answer stops moving. If the "
-                "policy needs no time, give 0",
+                "before it has learned. Give warm_up_ms to the experiment or to "
+                "needless_elections, and raise it until the answer stops moving. If the policy "
+                "needs no time, give 0",
                 UsageWarning,
                 stacklevel=user_stacklevel(),
             )

@@ -18,6 +18,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._core import trial_totals
 from electionlab._util import system
 from electionlab._util.validation import no_such
 from electionlab.cluster.cluster import Cluster
@@ -30,6 +31,8 @@ Columns = dict[str, npt.NDArray[Any]]
 
 #: The columns that every result has, in addition to the requested measures.
 FLAGS = ("measured", "censored", "violated")
+#: The column whose bit i says that the end of a trial cut the i-th of the engine's totals short.
+LOWER_BOUNDS = "lower_bounds"
 
 #: A sweep runs its trials in batches, and sizes each batch to take about this many seconds. SHORT_S
 #: applies on local threads. LONG_S applies if batches go to another executor or are saved to a
@@ -132,7 +135,8 @@ def run_chunk(
             if name not in table:
                 raise no_such("measures", name, table)
         # Copy the columns, because each is a view that keeps the engine's whole table in memory.
-        table = {n: c.copy() for n, c in table.items() if n in measures or n in FLAGS}
+        kept = {*measures, *FLAGS, *([LOWER_BOUNDS] if {*measures} & {*trial_totals} else [])}
+        table = {name: column.copy() for name, column in table.items() if name in kept}
     return table, time.perf_counter() - started
 
 

@@ -8,7 +8,6 @@ from typing import Any
 
 from electionlab import _core
 from electionlab.cluster.cluster import Cluster
-from electionlab.experiments import targets_of
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.chunks import run_custom_trial
 from electionlab.sweeps.points import Point, Work
@@ -17,25 +16,20 @@ from electionlab.sweeps.points import Point, Work
 NO_LIMIT = 2**63 - 1
 
 
-def start_trial(point: Point, trial: int, *, measured: bool = True, record: bool = True) -> Cluster:
-    """Runs a trial of a built-in experiment up to its last action.
-
-    The steps are those of the engine's ``TrialRunner::apply_actions``. A trial that is not
-    ``measured`` ends at the experiment's fault.
-    """
-    assert point.work is not None
-    assert point.protocol is not None
-    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol, record=record)
-    form = _with_moments(point.work.experiment, cluster)
-    for at_ms, index in _core.action_times(form, point.seed, trial):
-        action = form["moments"][index]["action"]
-        if isinstance(action, list):
-            action = action[trial % len(action)]
+def start_trial(point: Point, trial: int, *, record: bool = True) -> Cluster:
+    """Runs a trial of a built-in experiment up to its last action."""
+    work = point.work
+    assert work is not None
+    cluster = work.cluster(point.seed, trial, protocol=point.protocol, record=record)
+    form, config = _with_moments(work.experiment, cluster), {**work.config, "seed": point.seed}
+    *_, applied = _core.plan_trial(work.protocol, work.nodes, work.options, config, form, trial)
+    labels = cluster.labels
+    for at_ms, index, is_skipped, sides in applied:
         cluster.run(at_ms, max_events=NO_LIMIT)
-        if cluster.leader is not None or "leader" not in targets_of(action, deferred=False):
-            cluster.act(action)
-        if not measured and form["from"] in (index, -1):
-            break
+        if sides:
+            cluster.partition(*([labels[node - 1] for node in side] for side in sides))
+        elif not is_skipped:
+            cluster.act(form["moments"][index]["action"])
     return cluster
 
 
@@ -55,7 +49,7 @@ def replay_trial(
         cluster = work.cluster(point.seed, trial, record=record)
         return cluster, run_custom_trial(work, cluster)
     row = {name: column[0] for name, column in work.run(point.seed, trial, 1).items()}
-    cluster = start_trial(point, trial, measured=bool(row["measured"]), record=record)
+    cluster = start_trial(point, trial, record=record)
     if "watch" in work.experiment:
         cluster.run(cluster.now + work.experiment["watch"]["horizon_ms"], max_events=NO_LIMIT)
     elif row["measured"]:

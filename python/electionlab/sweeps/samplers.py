@@ -25,7 +25,7 @@ from electionlab.protocols.catalog import PROTOCOLS
 
 EXPERIMENTS: tuple[Any, ...] = (
     experiments.ColdStart, experiments.LeaderCrash, experiments.Partition, experiments.Pause,
-    experiments.RollingRestart, experiments.Schedule, experiments.Watch,
+    experiments.Schedule, experiments.Watch,
 )  # fmt: skip
 
 #: The maximum number of parameter combinations in a sweep. More are probably a mistake.

@@ -217,7 +217,7 @@ def tail(
     seed = whole_number("seed", seed, 0, 2**63 - 1)
     threads = system.usable_threads(whole_number("threads", threads, 0, 1024))
     if isinstance(experiment, Partition) and experiment.lasting_ms is not None:
-        if np.min(experiment.lasting_ms) < above_ms:
+        if not isinstance(experiment.lasting_ms, str) and np.min(experiment.lasting_ms) < above_ms:
             raise ValueError(
                 f"lasting_ms={experiment.lasting_ms!r}: must be None or at least "
                 f"above_ms={above_ms:g}, because tail cannot heal a partition"
@@ -300,9 +300,14 @@ def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | Non
             "pause, partition or schedule"
         )
     times = [np.atleast_1d(moment["at_ms"]) for moment in form["moments"]]
-    start = (times[form["from"]].min(), form["from"]) if form["from"] >= 0 else (0, -1)
+    first = max(form["from"], 0)
+    start = (times[first].min(), first) if times else (0, 0)
     is_relative = any("after" in moment for moment in form["moments"])
-    if is_relative or any((at.max(), k) > start for k, at in enumerate(times) if k != form["from"]):
+    if (
+        is_relative
+        or (form["from"] < 0 and times[1:])
+        or any((at.max(), k) > start for k, at in enumerate(times) if k != first)
+    ):
         raise ValueError(
             f"experiment={given!r}: must start measuring at its last action; pass later actions "
             "as faults=[el.actions.at(...)]"

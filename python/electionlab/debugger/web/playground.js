@@ -168,9 +168,9 @@ export class Playground {
 
     // On slow or lossy links the crash comes later, as in `moment_ms` of experiments.py.
     experiment() {
-        const { nodes, timeout: ms, delay, loss } = this.settings, { protocol } = this;
+        const { timeout: ms, delay, loss } = this.settings, { protocol } = this;
         const { initial, worst_link: [slowest, lossiest] } = protocol;
-        const [{ leaders: _, ...experiment }, interval] = protocol.timeout?.experiments[ms]
+        const [experiment, interval] = protocol.timeout?.experiments[ms]
             ?? [protocol.definition.experiment, protocol.interval];
         const waits = (delayMs, share) => Math.floor(delayMs / interval) + (share > 0.03);
         const more = waits(String(delay) === String(initial.delay) ? slowest : delay[1],
@@ -179,8 +179,7 @@ export class Playground {
             const start = (Math.round(from / interval) + more) * interval;
             return { at_ms: [start, start + interval * Math.round((to - from) / interval)], action };
         });
-        const { leaders } = protocol.sizes[nodes];
-        return { ...experiment, moments, ...leaders && { leaders } };
+        return { ...experiment, moments };
     }
 
     buildControls() {
@@ -275,9 +274,7 @@ export class Playground {
             : row.censored[0] ? `unfinished after ${duration(horizon)}`
                 : `${fault ? "a downtime of" : "a leader after"} ${duration(row.agreed_ms[0])}`;
         const title = `Trial ${trial}: ${outcome}${row.violated[0] ? ", and a broken rule" : ""}`;
-        const { leaders = [config.initial_leader] } = definition.experiment;
-        const start = { seed, trial, initial_leader: leaders[trial % leaders.length] };
-        return this.sourceOf(title, start, (engine) => {
+        return this.sourceOf(title, { seed, trial }, (engine) => {
             if (!fault) return;
             engine.ask({ do: "advance", to_ms: row.from_ms[0] });
             engine.ask({ do: "act", actions: [fault.action] });
