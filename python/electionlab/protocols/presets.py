@@ -321,19 +321,17 @@ presets: Mapping[str, Preset] = _Presets(
                 "connect_timeout_ms": (3333, 4333),
                 "flavour": "yarn",
                 "step_down_on_disconnect": False,
-                "fence_timeout_ms": 1,
-                "unfenced": "goes_on",
                 "rejoin_delay_ms": 1000,
             },
             source="YarnConfiguration: yarn.resourcemanager.zk-timeout-ms=10000; "
+            "ActiveStandbyElectorBasedElectorService: no fencing, and standby one session timeout "
+            "after the connection is lost; "
             "ActiveStandbyElector: SLEEP_AFTER_FAILURE_TO_BECOME_ACTIVE=1000; zoo_sample.cfg: "
             "tickTime=2000; ClientCnxn with three servers: a third of the timeout to connect, "
             "3333 ms, after a pause of up to 1000 ms, so up to 4333 ms",
-            differs="a ResourceManager ignores the call to fence its predecessor, because its "
-            "store refuses the predecessor's writes; the model sends the request and waits 1 ms. "
-            "HDFS's failover controller does fence (5000 ms for the request, then "
-            "dfs.ha.fencing.methods). The model's service is a single machine, not an ensemble "
-            "with its own election",
+            differs="a ResourceManager also steps down when its state store fails or refuses its "
+            "writes, and the model has no such store; the model's service is a single machine, "
+            "not an ensemble with its own election",
         ),
         "kubernetes": Preset(
             system="Kubernetes client-go leader election (controller manager, scheduler)",

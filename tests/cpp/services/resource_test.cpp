@@ -149,25 +149,25 @@ TEST_CASE("fencing: views, epochs and lock numbers serve as tokens", "[resource]
     }
 }
 
-TEST_CASE("fencing: YARN's breadcrumb fences a reachable old leader without the resource's help",
+TEST_CASE("fencing: HDFS's breadcrumb fences a reachable old leader without the resource's help",
           "[resource][fencing]") {
     std::int64_t kafka_stale = 0, asleep_stale = 0;
-    const Value yarn = Dict{{"flavour", "yarn"}};
-    const Value careful = Dict{{"flavour", "yarn"}, {"unfenced", "gives_up"}};
+    const Value hdfs = Dict{{"flavour", "hdfs"}};
+    const Value careful = Dict{{"flavour", "hdfs"}, {"unfenced", "gives_up"}};
     for (std::int64_t seed = 0; seed < seeds(25); ++seed) {
         CAPTURE(seed);
         const Story kafka = cut_off_from_the_service(Dict{}, "none", seed);
         kafka_stale += at_resource(kafka, "stale");
         check_jobs_are_done_once(cut_off_from_the_service(Dict{}, "token", seed));
-        const Story reached = cut_off_from_the_service(yarn, "none", seed);
+        const Story reached = cut_off_from_the_service(hdfs, "none", seed);
         check_jobs_are_done_once(reached);
         CHECK(at_resource(reached, "takeovers") >= 2);
         // A paused leader cannot answer Fence, so the new holder must give up or the resource must
         // compare tokens.
         asleep_stale +=
-            at_resource(pause_the_leader("zk_lock_with_workload", "none", seed, yarn), "stale");
+            at_resource(pause_the_leader("zk_lock_with_workload", "none", seed, hdfs), "stale");
         check_jobs_are_done_once(pause_the_leader("zk_lock_with_workload", "none", seed, careful));
-        check_jobs_are_done_once(pause_the_leader("zk_lock_with_workload", "token", seed, yarn));
+        check_jobs_are_done_once(pause_the_leader("zk_lock_with_workload", "token", seed, hdfs));
     }
     CHECK(kafka_stale > 0);
     if (seeds(25) == 25) {

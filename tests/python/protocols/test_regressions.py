@@ -212,7 +212,7 @@ def test_garcia_molina_elects_despite_a_low_initial_leader() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("flavour", ["kafka", "yarn"])
+@pytest.mark.parametrize("flavour", ["kafka", "yarn", "hdfs"])
 def test_a_node_that_resigned_leads_again_only_with_a_new_lock(flavour: str) -> None:
     for wait_ms in range(0, 60, 3):
         protocol = el.ZkLock(2, flavour=flavour)

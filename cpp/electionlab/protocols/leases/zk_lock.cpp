@@ -17,7 +17,7 @@ const std::string breadcrumb = "/ActiveBreadCrumb";
 
 const std::string& lock_of(LockFlavour flavour) {
     static const std::string names[] = {"/controller", "/ActiveStandbyElectorLock"};
-    return names[static_cast<std::size_t>(flavour)];
+    return names[flavour == LockFlavour::kafka ? 0 : 1];
 }
 
 std::int64_t parse_integer(std::string_view digits) {
@@ -28,7 +28,7 @@ std::int64_t parse_integer(std::string_view digits) {
 NodeId node_in(std::string_view data) { return static_cast<NodeId>(parse_integer(data)); }
 
 // Returns the data to store in the lock znode. Kafka stores the holder and the epoch, such as "3 7"
-// for node 3 in epoch 7. YARN stores only the holder, because it uses the id of the transaction
+// for node 3 in epoch 7. Hadoop stores only the holder, because it uses the id of the transaction
 // that created the znode as the epoch.
 std::string lock_data(LockFlavour flavour, NodeId node, Epoch epoch) {
     const std::string name = std::to_string(node);
@@ -40,7 +40,7 @@ Epoch epoch_of(LockFlavour flavour, std::string_view data, Zxid czxid) {
 
 // Returns the first request that a resigning leader sends.
 ZkLock::Step first_resign_step(LockFlavour flavour) {
-    return flavour == LockFlavour::yarn ? ZkLock::Step::remove_crumb : ZkLock::Step::release;
+    return flavour != LockFlavour::kafka ? ZkLock::Step::remove_crumb : ZkLock::Step::release;
 }
 
 }  // namespace
@@ -62,7 +62,7 @@ About ZkLock::about() {
                 "the coordination service is up, reachable and keeps its disk; no majority "
                 "of members is needed",
             .cost =
-                "n-1 events and 4(n-1) requests with replies when a leader dies (yarn: 3(n-1) + 2, "
+                "n-1 events and 4(n-1) requests with replies when a leader dies (hdfs: 3(n-1) + 2, "
                 "and a Fence); regular pings to the service",
             .weaknesses =
                 "every change wakes all nodes; no leader while the service is down; an isolated or "
@@ -197,6 +197,15 @@ void ZkLock::on_timer(State& s, const Context& ctx, Timer timer, Effects& effect
         case Timer::rejoin:
             client.open(s.disk.starts);
             break;
+        case Timer::standby:
+            if (m.acts) {
+                work.notes.push_back(
+                    {"[steps_down_still_disconnected] stops acting as leader because it has been "
+                     "disconnected for a session timeout"});
+                m.acts = false;
+                m.leader = no_node;
+            }
+            break;
         default:
             if (m.fencing == no_node) {
                 return;
@@ -252,7 +261,7 @@ void ZkLock::on_command(State& s, const Context& ctx, const Command&, Effects& e
     handle(s, ctx, work, effects);
 }
 
-// --- fencing (yarn) ------------------------------------------------------------------------------
+// --- fencing (hdfs) ------------------------------------------------------------------------------
 
 void ZkLock::on(State& s, const Context&, NodeId from, const Fence& m, Effects& effects) {
     if (s.memory.acts && s.memory.epoch < m.epoch) {
@@ -296,6 +305,7 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
         // Read the lock znode to learn who holds the lock. This node itself may hold it, if an
         // earlier request succeeded but the reply was lost.
         case ClientEvent::Kind::reconnected:
+            effects.cancel_timer(Timer::standby);
             m.next = Step::read_lock;
             return;
         case ClientEvent::Kind::disconnected:
@@ -311,16 +321,21 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
                      "whether it still leads"});
                 m.acts = false;
                 m.leader = no_node;
+            } else if (m.acts && ctx.options.flavour == LockFlavour::yarn) {
+                // This is `enterNeutralMode` of YARN's elector service.
+                effects.set_timer(Timer::standby,
+                                  TimerSpec::fixed(ctx.options.sessions.session_timeout));
             }
             return;
         case ClientEvent::Kind::expired: {
+            effects.cancel_timer(Timer::standby);
             if (m.acts) {
                 work.notes.push_back(
                     {"[steps_down_session_expired] stops acting as leader because its session has "
                      "expired"});
             }
-            const bool yarn = ctx.options.flavour == LockFlavour::yarn;
-            const bool gave_up = m.asked == Step::release || (yarn && m.resigns);
+            const bool hadoop = ctx.options.flavour != LockFlavour::kafka;
+            const bool gave_up = m.asked == Step::release || (hadoop && m.resigns);
             Memory fresh;
             fresh.connection_table = std::move(m.connection_table);
             fresh.client = std::move(m.client);
@@ -385,7 +400,8 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
         case Step::read_crumb: {
             m.version = r.code == Code::ok ? r.stat->version : any_version;
             const NodeId last = r.code == Code::ok ? node_in(r.data) : no_node;
-            if (last == no_node || last == ctx.self) {
+            // YARN's `fenceOldActive` does nothing.
+            if (last == no_node || last == ctx.self || ctx.options.flavour == LockFlavour::yarn) {
                 m.next = Step::write_crumb;
                 return;
             }
@@ -414,7 +430,7 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
             return;
         case Step::release:
             // The lock znode has been deleted, so compete for the lock again. Only the Kafka
-            // flavour reaches this case, because the YARN flavour releases the lock by closing the
+            // flavour reaches this case, because Hadoop releases the lock by closing the
             // session.
             m.resigns = m.holds = false;
             m.next = Step::read_lock;

@@ -5,14 +5,17 @@
 // Source:      Hunt et al., USENIX ATC 2010, section 2.4 (simple locks); Apache Kafka before KRaft:
 //              KafkaController.elect and
 //              KafkaZkClient.registerControllerAndIncrementControllerEpoch; Apache Hadoop:
-//              org.apache.hadoop.ha.ActiveStandbyElector.
+//              org.apache.hadoop.ha.ActiveStandbyElector, and YARN's
+//              ActiveStandbyElectorBasedElectorService.
 // Modelled:    kafka: one transaction (a multi) creates /controller and increments
 //              /controller_epoch. It succeeds only if the version of /controller_epoch is
 //              unchanged, so each epoch has at most one controller.
-//              yarn: the new holder reads the breadcrumb, a persistent znode that names the
+//              hdfs: the new holder reads the breadcrumb, a persistent znode that names the
 //              previous leader. If the breadcrumb names another node, the holder fences that node.
 //              The holder writes its own name to the breadcrumb before it acts. A leader that
 //              resigns removes the breadcrumb to avoid needless fencing.
+//              yarn: as hdfs, but nobody is fenced. A leader steps down by itself one session
+//              timeout after it has lost its connection.
 // Left out:    Creating the persistent znodes; effects of fencing outside the election; the
 //              election of partition leaders by Kafka's controller.
 // Deviations:  /controller stores the epoch as well as the node, whereas Kafka's brokers learn the
@@ -22,7 +25,7 @@
 // Assumptions: The service is up and reachable, and keeps its disk. No majority of members is
 //              needed, but fencing must be able to reach the previous leader.
 // Cost:        A leader's death causes n-1 watch events. kafka then needs 4(n-1) requests with
-//              replies. yarn needs 3(n-1) + 2 such requests and a Fence message, because the winner
+//              replies. hdfs needs 3(n-1) + 2 such requests and a Fence message, because the winner
 //              also reads and watches its own znode.
 // Weaknesses:  Every change wakes all nodes, and chance decides the winner because there is no
 //              queue. There is no leader while the service is down. An isolated or paused leader
@@ -48,9 +51,11 @@ enum class LockFlavour : std::uint8_t {
     /// Kafka's controller election, in which taking the lock also increments an epoch that is
     /// stored in a second znode.
     kafka,
-    /// YARN's election, in which a "breadcrumb" znode names the previous leader. The new leader
-    /// fences that node before it starts to act.
+    /// YARN's election. It uses the same elector as HDFS, but ignores the call to fence.
     yarn,
+    /// HDFS's election, in which a "breadcrumb" znode names the previous leader. The new leader
+    /// fences that node before it starts to act.
+    hdfs,
 };
 
 /// What the new holder of the lock does if the previous leader does not confirm that it has
@@ -71,20 +76,22 @@ struct ZkLockOptions {
     static void describe(Self& self, Visit&& option) {
         coordination::SessionOptions::describe(self.sessions, option);
         option("flavour", self.flavour,
-               "With 'kafka', taking the lock increments an epoch znode. With 'yarn', the previous "
-               "leader is fenced before the next one acts.");
+               "With 'kafka', taking the lock increments an epoch znode. With 'yarn', a leader "
+               "steps down one session timeout after it loses its connection. With 'hdfs', the "
+               "previous leader is fenced before the next one acts.");
         option(
             "step_down_on_disconnect", self.step_down_on_disconnect,
             "Whether a leader stops acting while it is disconnected, or only when it learns that "
             "its session has expired (Kafka's controller).");
         option(
             "fence_timeout_ms", self.fence_timeout,
-            "For 'yarn': how long the previous leader has to answer. Should exceed a round trip.");
+            "For 'hdfs': how long the previous leader has to answer. Should exceed a round trip.");
         option("unfenced", self.unfenced,
-               "For 'yarn': whether the new holder acts anyway ('goes_on') or releases the lock "
+               "For 'hdfs': whether the new holder acts anyway ('goes_on') or releases the lock "
                "('gives_up') if the previous leader does not answer.");
-        option("rejoin_delay_ms", self.rejoin_delay,
-               "For 'yarn': how long a node waits to rejoin after it releases the lock.");
+        option(
+            "rejoin_delay_ms", self.rejoin_delay,
+            "For 'yarn' and 'hdfs': how long a node waits to rejoin after it releases the lock.");
     }
     /// Throws `InvalidArgument` if an option is invalid. The error message names the option.
     void validate(NodeId nodes) const;
@@ -127,14 +134,14 @@ struct ZkLock {
         read_lock,   ///< read and watch the lock znode, to learn who leads
         read_epoch,  ///< read the epoch znode (Kafka only)
         take,        ///< create the lock znode
-        read_crumb,  ///< read the znode that names the previous leader (YARN's "breadcrumb")
-        /// Write this node's id to the "breadcrumb" znode, which names the latest leader (YARN
+        read_crumb,  ///< read the znode that names the previous leader (Hadoop's "breadcrumb")
+        /// Write this node's id to the "breadcrumb" znode, which names the latest leader (Hadoop
         /// only).
         write_crumb,
         /// Delete the "breadcrumb" znode when resigning, so that the next leader does not have to
-        /// fence this node off (YARN only).
+        /// fence this node off (Hadoop only).
         remove_crumb,
-        release,  ///< give up the lock by deleting it (Kafka) or closing the session (YARN)
+        release,  ///< give up the lock by deleting it (Kafka) or closing the session (Hadoop)
     };
     struct Memory {
         /// The volatile state of the coordination service. Members do not use it.
@@ -148,12 +155,12 @@ struct ZkLock {
         /// epoch here. It reads that epoch from the epoch znode before it takes the lock.
         Epoch lock_epoch = 0;
         /// The version that the node expects a znode to have at its next conditional write, or -1
-        /// if the znode does not exist. The Kafka flavour writes to the epoch znode. The YARN
-        /// flavour writes to the "breadcrumb" znode, which names the latest leader.
+        /// if the znode does not exist. The Kafka flavour writes to the epoch znode. The Hadoop
+        /// flavours write to the "breadcrumb" znode, which names the latest leader.
         std::int64_t version = 0;
         bool holds = false;  ///< whether this node holds the lock
         /// The previous leader, while this node waits for that leader to answer a Fence message
-        /// (YARN only).
+        /// (HDFS only).
         NodeId fencing = no_node;
         bool resigns = false;
         bool acts = false;  ///< whether this node acts as leader
@@ -170,7 +177,7 @@ struct ZkLock {
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
-    enum class Timer : std::uint8_t { tick, ping, silence, fence, rejoin };
+    enum class Timer : std::uint8_t { tick, ping, silence, fence, rejoin, standby };
 
     // --- inputs ---
     static std::vector<ActorKind> actors(const Options&, NodeId) {

@@ -68,9 +68,9 @@ CONFIGURATIONS: dict[str, Configuration] = {
     ),
     "zk_recipe": Configuration(catalog.ZkRecipe),
     "zk_lock, Kafka": Configuration(catalog.ZkLock),
-    "zk_lock, YARN": Configuration(_with_options(catalog.ZkLock, flavour="yarn")),
-    "zk_lock, YARN that gives up": Configuration(
-        _with_options(catalog.ZkLock, flavour="yarn", unfenced="gives_up"),
+    "zk_lock, HDFS": Configuration(_with_options(catalog.ZkLock, flavour="hdfs")),
+    "zk_lock, HDFS that gives up": Configuration(
+        _with_options(catalog.ZkLock, flavour="hdfs", unfenced="gives_up"),
         one_leader_at_a_time=True,
     ),
     "invitation": Configuration(catalog.Invitation),

@@ -113,8 +113,8 @@ def _zk_recipe_bound_ms(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _zk_lock_bound_ms(o: Options, n: int, faults_ms: float) -> float:
-    yarn = o["fence_timeout_ms"] + o["rejoin_delay_ms"] if o["flavour"] == "yarn" else 0
-    return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + yarn + 18 * D)
+    hadoop = o["fence_timeout_ms"] + o["rejoin_delay_ms"] if o["flavour"] != "kafka" else 0
+    return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + hadoop + 18 * D)
 
 
 def _heartbeat_bound_ms(o: Options, n: int, faults_ms: float) -> float:

@@ -75,7 +75,7 @@ Member kafka_controller() {
 
 // Returns a member that holds the lock with czxid 30, and has just read `last` from the breadcrumb.
 Member holder(const std::string& last, Unfenced unfenced = Unfenced::goes_on) {
-    ZkLockOptions options = flavoured(LockFlavour::yarn);
+    ZkLockOptions options = flavoured(LockFlavour::hdfs);
     options.unfenced = unfenced;
     Member m(options);
     m.answer(Code::no_node);
@@ -167,7 +167,7 @@ TEST_CASE("zk_lock: a leader stops at the loss of its znode, at its expiry, or w
     CHECK(careful.view() == View{Role::leader, 2, 5});
 }
 
-TEST_CASE("zk_lock: yarn's holder writes the breadcrumb before it acts", "[zk_lock][safety]") {
+TEST_CASE("zk_lock: hdfs's holder writes the breadcrumb before it acts", "[zk_lock][safety]") {
     Member first = holder("");
     CHECK(first.asked<Create>().path == crumb);
     CHECK_FALSE(first.asked<Create>().ephemeral);
@@ -183,7 +183,7 @@ TEST_CASE("zk_lock: yarn's holder writes the breadcrumb before it acts", "[zk_lo
     CHECK(again.asked<GetData>().path == active);
 }
 
-TEST_CASE("zk_lock: yarn's holder first fences the previous leader", "[zk_lock][safety]") {
+TEST_CASE("zk_lock: hdfs's holder first fences the previous leader", "[zk_lock][safety]") {
     Member m = holder("3");
     REQUIRE(m.sent<ZkLock::Fence>().size() == 1);
     CHECK(m.sent<ZkLock::Fence>()[0].first == 3);
@@ -259,15 +259,15 @@ namespace {
 constexpr double d = 10, tick = 50, timeout = 300, fence = 50;
 NodeId service(const Story& s) { return s->members() + 1; }
 const Dict steady{{"network", network(d)}, {"initial_leader", 1}};
-const Dict kafka{{"flavour", "kafka"}}, yarn{{"flavour", "yarn"}};
+const Dict kafka{{"flavour", "kafka"}}, hdfs{{"flavour", "hdfs"}};
 
 }  // namespace
 
 TEST_CASE("zk_lock: a leader's death wakes all remaining nodes", "[zk_lock][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
-    for (const bool is_yarn : {false, true}) {
-        CAPTURE(n, is_yarn);
-        Story s("zk_lock", n, is_yarn ? yarn : kafka, steady);
+    for (const bool is_hdfs : {false, true}) {
+        CAPTURE(n, is_hdfs);
+        Story s("zk_lock", n, is_hdfs ? hdfs : kafka, steady);
         s.until(400);
         REQUIRE(s.leader() == 1);
         for (NodeId dead = 1; dead < n; ++dead) {
@@ -279,10 +279,10 @@ TEST_CASE("zk_lock: a leader's death wakes all remaining nodes", "[zk_lock][cost
             REQUIRE(s.leader() != no_node);
             CHECK(s.delivered("WatchEvent") - events == left);
             // In kafka, each node reads the lock and the epoch, tries to create the lock, and reads
-            // it again. In yarn, each node reads, creates and reads, and the winner also reads and
+            // it again. In hdfs, each node reads, creates and reads, and the winner also reads and
             // writes the breadcrumb.
-            CHECK(s.sent("Reply") - replies == (is_yarn ? 3 * left + 2 : 4 * left));
-            CHECK(s.sent("Fence") - fences == (is_yarn ? 1 : 0));
+            CHECK(s.sent("Reply") - replies == (is_hdfs ? 3 * left + 2 : 4 * left));
+            CHECK(s.sent("Fence") - fences == (is_hdfs ? 1 : 0));
         }
         CHECK(s.violations() == 0);
     }
@@ -324,7 +324,7 @@ TEST_CASE("zk_lock: the race for the lock does not favour the node that came fir
 
 TEST_CASE("zk_lock: a leader that resigns is not fenced, but one that crashes is",
           "[zk_lock][safety]") {
-    Story quit("zk_lock", 3, yarn, steady);
+    Story quit("zk_lock", 3, hdfs, steady);
     quit.until(400);
     quit.act(Dict{{"action", "command"}, {"node", 1}, {"command", "Resign"}});
     REQUIRE(quit.until_agreement(20 * d + 1000 + 10 * d));
@@ -332,7 +332,7 @@ TEST_CASE("zk_lock: a leader that resigns is not fenced, but one that crashes is
     CHECK(quit.sent("Fence") == 0);
     CHECK(quit.measures().no_leader.ns < ms(150).ns);  // the failover waits for no timeout
 
-    Story crash("zk_lock", 3, yarn, steady);
+    Story crash("zk_lock", 3, hdfs, steady);
     crash.until(400);
     crash.crash(1);
     REQUIRE(crash.until_agreement(1000));
@@ -340,7 +340,7 @@ TEST_CASE("zk_lock: a leader that resigns is not fenced, but one that crashes is
     CHECK(crash.sent("Fenced") == 0);
 }
 
-TEST_CASE("zk_lock: a leader cut off from the service keeps acting in kafka, but is fenced in yarn",
+TEST_CASE("zk_lock: a leader cut off from the service keeps acting in kafka, but is fenced in hdfs",
           "[zk_lock][safety][fault]") {
     const auto run = [](const Value& options) {
         Story s("zk_lock", 4, options, merged(steady, Dict{{"one_leader_at_a_time", true}}));
@@ -356,7 +356,7 @@ TEST_CASE("zk_lock: a leader cut off from the service keeps acting in kafka, but
     const Story none = run(merged(kafka, Dict{{"step_down_on_disconnect", true}}));
     CHECK(none.violations() == 0);
     CHECK(none.leader() > 1);
-    const Story fenced = run(yarn);
+    const Story fenced = run(hdfs);
     CHECK(fenced.role(1) == Role::follower);
     CHECK(fenced.sent("Fenced") == 1);
     CHECK(fenced.violations() == 0);
@@ -366,7 +366,7 @@ TEST_CASE("zk_lock: a leader cut off from the service keeps acting in kafka, but
 TEST_CASE("zk_lock: an unreachable old leader means either two leaders or no new one",
           "[zk_lock][safety][fault]") {
     const auto run = [](const char* unfenced) {
-        Story s("zk_lock", 4, merged(yarn, Dict{{"unfenced", unfenced}}),
+        Story s("zk_lock", 4, merged(hdfs, Dict{{"unfenced", unfenced}}),
                 merged(steady, Dict{{"one_leader_at_a_time", true}}));
         s.until(400);
         s.cut(List{1}, List{2, 3, 4, 5}, true);  // cut node 1 off from all other nodes
@@ -392,7 +392,7 @@ TEST_CASE("zk_lock: if a holder that cannot fence gives up, no pause creates two
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const auto run = [&](const char* unfenced) {
             Story s("zk_lock", 4,
-                    merged(yarn, Dict{{"unfenced", unfenced}, {"rejoin_delay_ms", 100}}),
+                    merged(hdfs, Dict{{"unfenced", unfenced}, {"rejoin_delay_ms", 100}}),
                     Dict{{"seed", seed},
                          {"one_leader_at_a_time", true},
                          {"actions", List{golden::plan(golden::random_node("pause"), 800)}}},
@@ -434,7 +434,7 @@ TEST_CASE("zk_lock: each epoch has at most one leader despite loss, crashes and 
                            golden::plan(Dict{{"action", "crash"}, {"node", 6}}, 4000),
                            golden::plan(Dict{{"action", "partition"}}, 2500)};
         Story s("zk_lock", 5,
-                merged(seed % 2 == 0 ? kafka : yarn,
+                merged(seed % 2 == 0 ? kafka : hdfs,
                        Dict{{"step_down_on_disconnect", seed % 3 == 0},
                             {"rejoin_delay_ms", 200},
                             {"unfenced", seed % 4 < 2 ? "goes_on" : "gives_up"}}),
@@ -459,7 +459,7 @@ TEST_CASE("zk_lock: invalid options are refused by name", "[zk_lock][errors]") {
     CHECK_THROWS_WITH(check(Dict{{"session_timeout_ms", 0}}), contains("session_timeout_ms=0"));
     CHECK_THROWS_WITH(check(Dict{{"fence_timeout_ms", 0}}), contains("fence_timeout_ms=0"));
     CHECK_THROWS_WITH(check(Dict{{"flavour", "hbase"}}),
-                      contains("flavour='hbase'") && contains("'yarn'"));
+                      contains("flavour='hbase'") && contains("'hdfs'"));
     CHECK_THROWS_WITH(check(Dict{{"unfenced", true}}), contains("unfenced"));
 }
 
@@ -473,7 +473,7 @@ TEST_CASE("leader crash: the lock znode with 2 to 9 finds a new leader within it
     expectation.seeds = 500;
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     leader_crash::survives(expectation, n);
-    expectation.options = yarn;
+    expectation.options = hdfs;
     expectation.bound_ms = [](const leader_crash::Crash&) {
         return d + timeout + tick + 9 * d + fence;
     };
@@ -490,15 +490,15 @@ TEST_CASE("zk_lock: golden runs match their stored hashes", "[zk_lock][golden][d
          {"kafka_bad_links", "zk_lock", 5, kafka,
           Dict{{"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
           6000},
-         {"yarn_pauses", "zk_lock", 4, yarn,
+         {"hdfs_pauses", "zk_lock", 4, hdfs,
           Dict{{"seed", 4}, {"actions", List{golden::plan(golden::random_node("pause"), 600)}}},
           6000},
-         {"yarn_service_crashes", "zk_lock", 4, merged(yarn, Dict{{"unfenced", "gives_up"}}),
+         {"hdfs_service_crashes", "zk_lock", 4, merged(hdfs, Dict{{"unfenced", "gives_up"}}),
           Dict{{"seed", 5},
                {"actions", List{golden::plan(Dict{{"action", "crash"}, {"node", 5}}, 900),
                                 golden::plan(golden::random_node("crash"), 1500)}}},
           6000},
-         {"yarn_warm", "zk_lock", 6, yarn,
+         {"hdfs_warm", "zk_lock", 6, hdfs,
           Dict{{"seed", 6},
                {"initial_leader", 4},
                {"actions", List{golden::plan(Dict{{"action", "partition"}}, 900)}}},
