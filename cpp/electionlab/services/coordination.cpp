@@ -77,6 +77,17 @@ Facts SessionOptions::facts() const {
             .reply_timeout = {connect_timeout.max, "connect timeout"}};
 }
 
+Duration SessionOptions::usual_tick() const {
+    const Duration least{(session_timeout.ns + 19) / 20};
+    return std::max(least, std::min(Duration{session_timeout.ns / 6}, seconds(2)));
+}
+
+EL_SMALL void SessionOptions::derive(const Value& given) {
+    const Duration sixth{session_timeout.ns / 6};
+    unless_given(given, "tick_ms", tick, usual_tick());
+    unless_given(given, "connect_timeout_ms", connect_timeout, {sixth, sixth * 2});
+}
+
 void SessionOptions::validate() const {
     if (session_timeout.ns <= 0) {
         invalid("session_timeout_ms", show(session_timeout.to_ms()), "must be above 0");

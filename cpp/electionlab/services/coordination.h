@@ -280,19 +280,23 @@ struct SessionOptions {
                "to the next tick.");
         option("tick_ms", self.tick,
                "How often the service checks for silent sessions. The session timeout must be 2 to "
-               "20 ticks.");
+               "20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.");
         option("connect_timeout_ms", self.connect_timeout,
                "Range of the time that a client waits for an answer before it tries to connect "
-               "again. Should exceed a round trip.");
+               "again. Should exceed a round trip. If not given, it is a sixth to a third of the "
+               "session timeout.");
         option("ping_interval_ms", self.ping_interval,
                "Range of the time after which an idle client sends a ping. With 0, it is a third "
                "of the session timeout, as in ZooKeeper's own client.");
     }
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate() const;
+    void derive(const Value& given);
     /// The facts of an election that rests on such sessions.
     [[nodiscard]] Facts facts() const;
 
+    /// Returns ZooKeeper's tick of 2 s, or the nearest that gives the session 6 to 20 ticks.
+    [[nodiscard]] Duration usual_tick() const;
     /// Returns the number of ticks after which a silent session expires. It is the session timeout
     /// in ticks, rounded up, plus one. The extra tick is needed because the first tick may come
     /// immediately after the client's last message.

@@ -10,6 +10,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -297,12 +298,20 @@ class Task:
             )
         ]
         wanted, options = {**self._default_options(), **self.options}, asked["options"]
+        # A time may also follow the task's options, or those that the student is free to choose.
+        chosen = {option: options[option] for option in self.free_options if option in options}
+        derived = wanted
+        with contextlib.suppress(ValueError):
+            times = {k: v for k, v in {**self.options, **chosen}.items() if k.endswith("_ms")}
+            filled = _core.check_options(self.protocol, high, times)
+            derived = wanted | {k: v for k, v in filled.items() if k.endswith("_ms")}
         wrong = [
             f"{option}={options[option]!r} must be {wanted[option]!r}"
             for option in options
             if option in wanted
             and option not in self.free_options
             and not _equal_as_json(options[option], wanted[option])
+            and not _equal_as_json(options[option], derived[option])
         ]
         found.append(Criterion("options", not wrong, "; ".join(wrong) or "as the task says"))
         return found

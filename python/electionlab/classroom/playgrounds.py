@@ -273,4 +273,6 @@ def _timeout_control(
         ms: [point["experiment"], heartbeat_interval_of(variant, None, any_phase=True)]
         for ms, (variant, point) in points.items()
     }
+    # Other options may follow the timeout too.
+    found["options"] = {ms: point["options"] for ms, (_, point) in points.items()}
     return found | {"values": list(points), "experiments": experiments}

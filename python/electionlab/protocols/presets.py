@@ -11,7 +11,7 @@ from typing import Any
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named, no_such, real_number, truth
 from electionlab.model.timeout_policy import check_replacement
-from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
 _WITH_LOG = {"raft": "raft_log", "zab": "zab"}
 
@@ -24,7 +24,7 @@ class Preset:
     Attributes:
         system: The system's name, and the version that the numbers come from.
         protocol: The protocol's name in the catalogue.
-        options: Options of the protocol that differ from its defaults.
+        options: Options of the protocol that differ from its defaults, the main timeout first.
         source: Where the numbers are documented.
         differs: How the real system differs from the model with these options.
         log_options: Further options for ``make(log=True)``.
@@ -51,19 +51,25 @@ class Preset:
         Args:
             nodes: The number of members.
             log: Whether to replicate a log, which turns `Raft` into `RaftLog`. Zab always has one.
-            options: Options that add to or override the preset's.
+            options: Options that add to or override the preset's. The preset's other times stay if
+                they are valid with a new main timeout, and otherwise scale with it.
 
         Raises:
             ValueError: The catalogue does not have the protocol, the protocol has no log, or an
                 option is invalid.
         """
         check_replacement(self.options, options)
+        name, own = self.protocol, dict(self.options)
         if truth("log", log):
             if self.protocol not in _WITH_LOG:
                 raise ValueError(f"log=True: must be False, because {self.protocol} has no log")
-            options = {**self.options, **self.log_options, **options}
-            return make_protocol(_WITH_LOG[self.protocol], nodes, options)
-        return make_protocol(self.protocol, nodes, {**self.options, **options})
+            name, own = _WITH_LOG[self.protocol], {**own, **self.log_options}
+        if name not in PROTOCOLS:
+            raise no_such("protocol", name, PROTOCOLS)
+        protocol = Protocol.__new__(PROTOCOLS[name])
+        protocol._preset_times = {key: own[key] for key in own if key.endswith("_ms")}
+        protocol._init_with_preset(nodes, own, options)
+        return protocol
 
     @property
     def settings(self) -> dict[str, Any]:

@@ -113,7 +113,7 @@ def test_some_options_change_only_while_the_node_is_down(change: dict[str, Any])
 
 def test_options_can_be_given_to_a_service_by_its_name() -> None:
     short = {"lease manager": {"lease_ttl_ms": 200}}
-    lease = el.Lease(2, lease_ttl_ms=5000, renew_interval_ms=50)
+    lease = el.Lease(2, lease_ttl_ms=5000, renew_interval_ms=50, retry_interval_ms=(30, 60))
     cluster = el.Cluster(lease, options=short, initial_leader=1, seed=1)
     cluster.at(100, el.actions.isolate(1))
     cluster.run_for(3000)

@@ -7,6 +7,13 @@
 
 namespace electionlab {
 
+EL_SMALL void BullyOptions::derive(const Value& given) {
+    if (answer_timeout >= coordinator_timeout) {
+        unless_given(given, "coordinator_timeout_ms", coordinator_timeout,
+                     capped_product(answer_timeout, 3));
+    }
+}
+
 void BullyOptions::validate(NodeId nodes) const {
     const auto positive = [](const char* name, Duration value) {
         if (value.ns <= 0) {

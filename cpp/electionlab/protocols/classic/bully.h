@@ -69,7 +69,8 @@ struct BullyOptions {
                "delays.");
         option("coordinator_timeout_ms", self.coordinator_timeout,
                "How long a node waits for COORDINATOR after an OK before it starts a new election. "
-               "Must exceed answer_timeout_ms plus two one-way delays.");
+               "Must exceed answer_timeout_ms plus two one-way delays. If the default is not above "
+               "answer_timeout_ms, it is three times that.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0.");
         option("leader_timeout_ms", self.leader_timeout,
@@ -87,6 +88,7 @@ struct BullyOptions {
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given);
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "leader_timeout_ms", leader_timeout);
     }

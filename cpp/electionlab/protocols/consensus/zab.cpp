@@ -75,6 +75,11 @@ std::size_t Zab::Ballots::agreeing_with(const Ballot& ballot) {
     return agreeing_;
 }
 
+EL_SMALL void ZabOptions::derive(const Value& given) {
+    unless_given(given, "max_notification_interval_ms", max_notification_interval,
+                 std::max(max_notification_interval, min_notification_interval));
+}
+
 void ZabOptions::validate(NodeId nodes) const {
     const auto positive = [](const char* name, Duration value) {
         if (value.ns <= 0) {

@@ -149,6 +149,7 @@ struct ZabOptions {
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given);
 
     [[nodiscard]] TimerSpec half_tick() const { return TimerSpec::fixed({tick_time.ns / 2}); }
     [[nodiscard]] TimerSpec init_time() const { return TimerSpec::fixed(tick_time * init_limit); }

@@ -59,6 +59,22 @@ K::Record own_record(const K::Context& ctx, std::int64_t process, Instant now) {
 
 }  // namespace
 
+EL_SMALL void KubernetesOptions::derive(const Value& given) {
+    // The flags of Kubernetes are independent of each other, so a default stays as long as it fits.
+    const bool is_short = lease_duration <= renew_deadline &&
+                          given["renew_deadline_ms"].is_null() &&
+                          !mutations.has(KubernetesMutation::retry_longer_than_ttl);
+    if (is_short) {
+        renew_deadline = {lease_duration.ns * 2 / 3};
+        unless_given(given, "request_timeout_ms", request_timeout, {renew_deadline.ns / 2});
+    }
+    const std::int64_t percent = std::clamp<std::int64_t>(jitter_percent, 0, 10'000);
+    if (renew_deadline.ns > 0 &&
+        (is_short || renew_deadline.ns <= retry_period.ns / 100 * percent)) {
+        unless_given(given, "retry_period_ms", retry_period, {renew_deadline.ns / 5});
+    }
+}
+
 void KubernetesOptions::validate(NodeId) const {
     const auto above = [](const char* name, Duration value, Duration bound, const std::string& of) {
         if (value <= bound) {

@@ -60,12 +60,14 @@ struct KubernetesOptions {
     static void describe(Self& self, Visit&& option) {
         option("lease_duration_ms", self.lease_duration,
                "How long the record must stay unchanged before a candidate takes over; at least "
-               "1000. The record stores it rounded down to whole seconds.");
+               "1000. The record stores it rounded down to whole seconds. At 10000 or less, the "
+               "times that are not given shrink in proportion, unless renew_deadline_ms is given.");
         option("renew_deadline_ms", self.renew_deadline,
                "How long a leader tries to renew before it gives up; below lease_duration_ms and "
                "above retry_period_ms times the jitter factor.");
         option("retry_period_ms", self.retry_period,
-               "Time between a leader's renewals, and between retries; above 0.");
+               "Time between a leader's renewals, and between retries; above 0. If the default "
+               "does not fit, it is a fifth of renew_deadline_ms.");
         option("jitter_percent", self.jitter_percent,
                "A candidate adds a random delay of up to this percentage of retry_period_ms to "
                "each wait; at most 10000. client-go's JitterFactor of 1.2 corresponds to 120.");
@@ -81,6 +83,7 @@ struct KubernetesOptions {
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given);
 
     /// Returns the shortest and the longest time that a candidate waits between two attempts to
     /// acquire the lease.

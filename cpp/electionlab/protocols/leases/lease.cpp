@@ -14,6 +14,12 @@ bool is_manager(const Lease::Context& ctx) { return ctx.self == manager(ctx); }
 
 }  // namespace
 
+EL_SMALL void LeaseOptions::derive(const Value& given) {
+    const Duration fifth{lease_ttl.ns / 5};
+    unless_given(given, "renew_interval_ms", renew_interval, {lease_ttl.ns / 3});
+    unless_given(given, "retry_interval_ms", retry_interval, {fifth, fifth * 2});
+}
+
 void LeaseOptions::validate(NodeId) const {
     const auto positive = [](const char* name, Duration value) {
         if (value.ns <= 0) {

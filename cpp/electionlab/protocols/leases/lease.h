@@ -49,10 +49,10 @@ struct LeaseOptions {
                "it granted; above 0.");
         option("renew_interval_ms", self.renew_interval,
                "Time between a holder's renewal requests. Must be below the part of lease_ttl_ms "
-               "that the holder relies on.");
-        option(
-            "retry_interval_ms", self.retry_interval,
-            "Range of the random time between requests from a member without the lease; above 0.");
+               "that the holder relies on. If not given, it is a third of lease_ttl_ms.");
+        option("retry_interval_ms", self.retry_interval,
+               "Range of the random time between requests from a member without the lease; above "
+               "0. If not given, it is one to two fifths of lease_ttl_ms.");
         option("drift_bound_ppm", self.drift_bound_ppm,
                "The assumed bound rho on clock drift, in parts per million; below 500000. A holder "
                "relies on only (1 - rho) / (1 + rho) of lease_ttl_ms.");
@@ -64,6 +64,7 @@ struct LeaseOptions {
                "lease_ttl_ms after a crash before it grants a lease.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given);
 
     /// Returns how long a holder relies on its lease, by its own clock. This is `lease_ttl` times
     /// (1-rho)/(1+rho), rounded down, where rho is the assumed bound on clock drift.

@@ -45,6 +45,8 @@ ZkLock::Step first_resign_step(LockFlavour flavour) {
 
 }  // namespace
 
+EL_SMALL void ZkLockOptions::derive(const Value& given) { sessions.derive(given); }
+
 void ZkLockOptions::validate(NodeId) const {
     sessions.validate();
     if (fence_timeout.ns <= 0) {

@@ -95,6 +95,7 @@ struct ZkLockOptions {
     }
     /// Throws `InvalidArgument` if an option is invalid. The error message names the option.
     void validate(NodeId nodes) const;
+    void derive(const Value& given);
 };
 
 struct ZkLock {

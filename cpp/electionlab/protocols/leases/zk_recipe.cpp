@@ -73,6 +73,11 @@ std::vector<Watch> warm_watches(std::int64_t place, const ContextBase& ctx, Watc
 
 }  // namespace
 
+EL_SMALL void ZkRecipeOptions::derive(const Value& given) {
+    sessions.derive(given);
+    unless_given(given, "poll_interval_ms", poll_interval, sessions.usual_tick());
+}
+
 void ZkRecipeOptions::validate(NodeId) const { sessions.validate(); }
 
 About ZkRecipe::about() {

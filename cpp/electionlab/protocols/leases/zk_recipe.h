@@ -82,14 +82,16 @@ struct ZkRecipeOptions {
             "protected_create", self.protected_create,
             "Whether a member that lost the reply to its create looks for its znode, by the guid "
             "in the name, before it makes another.");
-        option("poll_interval_ms", self.poll_interval,
-               "How often a follower lists the znodes to find out who leads. With 0, it does so "
-               "only when a watch fires.");
+        option(
+            "poll_interval_ms", self.poll_interval,
+            "How often a follower lists the znodes to find out who leads. With 0, it does so only "
+            "when a watch fires. If not given, it follows the session timeout as tick_ms does.");
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` if an option is invalid. The error message names the option.
     void validate(NodeId nodes) const;
+    void derive(const Value& given);
 };
 
 struct ZkRecipe {

@@ -152,7 +152,8 @@ export class Playground {
     definition() {
         const { nodes, timeout: ms, delay, loss, bugs } = this.settings;
         const { definition: base, sizes, timeout, initial } = this.protocol;
-        const options = { ...base.options }, network = { ...base.config.network };
+        const options = { ...(timeout?.options?.[ms] ?? base.options) };
+        const network = { ...base.config.network };
         const set = (values, name, value, isDefault) => {
             if (isDefault) delete values[name];
             else values[name] = value;

@@ -276,8 +276,7 @@ class Failure:
             "initial_leader": schedule.initial_leader,
             "config": config,
         }
-        defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
-        given |= {k: v for k, v in protocol.options.items() if v != defaults[k]}
+        given |= protocol._changed_options()
         lines = [
             f"# A soak found that this breaks {self.broken}.",
             f"cluster {protocol.name} {_format_entries(given)}",

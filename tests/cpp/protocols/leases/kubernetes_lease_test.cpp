@@ -282,9 +282,9 @@ TEST_CASE("kubernetes_lease: bad options are refused, as client-go refuses them"
     refused(Dict{{"request_timeout_ms", 0}}, "request_timeout_ms=0.0: must be above 0");
     refused(Dict{{"jitter_percent", 10'001}}, "jitter_percent=10001: must be from 0 to 10000");
     refused(Dict{{"lease_duration_ms", 999}}, "lease_duration_ms=999.0: must be at least 1000");
-    refused(Dict{{"lease_duration_ms", 10'000}},
+    refused(Dict{{"lease_duration_ms", 10'000}, {"renew_deadline_ms", 10'000}},
             "lease_duration_ms=10000.0: must be above renew_deadline_ms, 10000.0");
-    refused(Dict{{"renew_deadline_ms", 2400}},
+    refused(Dict{{"renew_deadline_ms", 2400}, {"retry_period_ms", 2000}},
             "renew_deadline_ms=2400.0: must be above retry_period_ms times jitter_percent, 2400.0");
 }
 

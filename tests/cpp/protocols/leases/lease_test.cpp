@@ -282,7 +282,7 @@ TEST_CASE("lease: bad options are refused", "[lease][format]") {
     refused(Dict{{"drift_bound_ppm", 500'000}},
             "drift_bound_ppm=500000: must be from 0 to below 500000");
     refused(
-        Dict{{"lease_ttl_ms", 50}, {"drift_bound_ppm", 0}},
+        Dict{{"lease_ttl_ms", 50}, {"renew_interval_ms", 50}, {"drift_bound_ppm", 0}},
         "renew_interval_ms=50.0: must be below the part of lease_ttl_ms that a holder relies on, "
         "50.0 ms");
 }
@@ -583,7 +583,11 @@ TEST_CASE("lease: golden runs match their stored hashes", "[lease][golden]") {
              Dict{{"seed", 3}, {"actions", List{golden::plan(golden::random_node("crash"), 300)}}},
              4000},
             {"lease_bad_world", "lease", 5,
-             Dict{{"durable_grants", false}, {"drift_bound_ppm", 200'000}, {"lease_ttl_ms", 400}},
+             Dict{{"durable_grants", false},
+                  {"drift_bound_ppm", 200'000},
+                  {"lease_ttl_ms", 400},
+                  {"renew_interval_ms", 50},
+                  {"retry_interval_ms", List{30, 60}}},
              Dict{
                  {"seed", 4}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
              4000},
