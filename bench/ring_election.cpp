@@ -55,7 +55,7 @@ int main(int argc, char** argv) {
     getrusage(RUSAGE_SELF, &usage);
 
     IdRingOptions options;
-    options.shuffle = shuffle;
+    options.shuffle.seed = shuffle;
     options.prepare(nodes);
     const std::int64_t expected = messages_by_order(options.clockwise());
     const std::int64_t messages = sent(cluster->traffic(), "Election");

@@ -18,6 +18,7 @@ TYPES = {
     "choice": "std::string",
     "list": "Value::List",
     "mutations": "Value::List",
+    "seed": "Value",
     "quorum": "Value",
 }
 HEAD = """\

@@ -57,38 +57,39 @@ struct Ring : ProtocolChoice {
     EL_SETTER(round_timeout, "_ms", Duration)
     EL_SETTER(heartbeat_interval, "_ms", Duration)
     EL_SETTER(leader_timeout, "_ms", Duration)
+    EL_SETTER(shuffle, "", Value)
     EL_SETTER(mutations, "", Value::List)
 };
 struct LeLann : ProtocolChoice {
     explicit LeLann(NodeId nodes) : ProtocolChoice("le_lann", nodes) {}
     EL_SETTER(order, "", Value::List)
     EL_SETTER(initiators, "", Value::List)
-    EL_SETTER(shuffle, "", std::int64_t)
+    EL_SETTER(shuffle, "", Value)
 };
 struct ChangRoberts : ProtocolChoice {
     explicit ChangRoberts(NodeId nodes) : ProtocolChoice("chang_roberts", nodes) {}
     EL_SETTER(order, "", Value::List)
     EL_SETTER(initiators, "", Value::List)
-    EL_SETTER(shuffle, "", std::int64_t)
+    EL_SETTER(shuffle, "", Value)
 };
 struct Franklin : ProtocolChoice {
     explicit Franklin(NodeId nodes) : ProtocolChoice("franklin", nodes) {}
     EL_SETTER(order, "", Value::List)
     EL_SETTER(initiators, "", Value::List)
-    EL_SETTER(shuffle, "", std::int64_t)
+    EL_SETTER(shuffle, "", Value)
 };
 struct Peterson : ProtocolChoice {
     explicit Peterson(NodeId nodes) : ProtocolChoice("peterson", nodes) {}
     EL_SETTER(order, "", Value::List)
     EL_SETTER(initiators, "", Value::List)
-    EL_SETTER(shuffle, "", std::int64_t)
+    EL_SETTER(shuffle, "", Value)
     EL_SETTER(variant, "", std::string)
 };
 struct HirschbergSinclair : ProtocolChoice {
     explicit HirschbergSinclair(NodeId nodes) : ProtocolChoice("hirschberg_sinclair", nodes) {}
     EL_SETTER(order, "", Value::List)
     EL_SETTER(initiators, "", Value::List)
-    EL_SETTER(shuffle, "", std::int64_t)
+    EL_SETTER(shuffle, "", Value)
 };
 struct ItaiRodeh : ProtocolChoice {
     explicit ItaiRodeh(NodeId nodes) : ProtocolChoice("itai_rodeh", nodes) {}
@@ -96,6 +97,7 @@ struct ItaiRodeh : ProtocolChoice {
     EL_SETTER(initiators, "", Value::List)
     EL_SETTER(ids, "", std::int64_t)
     EL_SETTER(ring_size, "", std::int64_t)
+    EL_SETTER(shuffle, "", Value)
 };
 struct FloodMax : ProtocolChoice {
     explicit FloodMax(NodeId nodes) : ProtocolChoice("flood_max", nodes) {}

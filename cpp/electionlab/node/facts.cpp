@@ -19,6 +19,7 @@ EL_SMALL Value Facts::to_value() const {
                        {"detection_timer", name(detection_timer)},
                        {"resign_command", name(resign_command)},
                        {"success", enum_name(success)},
+                       {"drawn_option", name(drawn_option)},
                        {"timers_drift", timers_drift},
                        {"periods_ms", std::move(periods_ms)},
                        {"leader_check_period_ms", time(leader_check_period)},

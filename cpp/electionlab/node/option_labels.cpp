@@ -93,7 +93,8 @@ const OptionInfo* find_option(const std::vector<OptionInfo>& infos, const std::s
 }
 
 bool is_unset(const Value& option) {
-    return option.is_null() || option == Value(0) || option == Value(Value::List{});
+    return option.is_null() || option == Value(0) || option == Value(false) ||
+           option == Value(Value::List{});
 }
 
 }  // namespace

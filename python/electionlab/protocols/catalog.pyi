@@ -194,8 +194,8 @@ class Bully(Protocol):
         answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed
             two one-way delays. Default 50.
         coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it
-            starts a new election. Must exceed answer_timeout_ms plus two one-way delays.
-            Default 150.
+            starts a new election. Must exceed answer_timeout_ms plus two one-way delays. If the
+            default is not above answer_timeout_ms, it is three times that. Default 150.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
         leader_timeout_ms: How long the leader may be silent before a node considers it dead.
             Should exceed the heartbeat interval plus the variation in delay. Default 200.
@@ -265,6 +265,9 @@ class Ring(Protocol):
     Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
 
     Other Parameters:
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
         mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
             'first_on_list_leads', 'no_coordinator_round', 'dead_not_skipped', 'orphans_pass'.
             Default ().
@@ -284,6 +287,7 @@ class Ring(Protocol):
         round_timeout_ms: float = 600.0,
         heartbeat_interval_ms: float = 50.0,
         leader_timeout_ms: float = 200.0,
+        shuffle: bool | int = False,
         mutations: Collection[str] = (),
     ) -> None: ...
 
@@ -303,8 +307,9 @@ class LeLann(Protocol):
             Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join
             when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
-            is not shuffled. Default 0.
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
 
     Needs: no message is lost, no node crashes, a ring of known size; any delay.
     Cost: n^2 messages, no matter which nodes start.
@@ -322,7 +327,7 @@ class LeLann(Protocol):
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
-        shuffle: int = 0,
+        shuffle: bool | int = False,
     ) -> None: ...
 
 class ChangRoberts(Protocol):
@@ -341,8 +346,9 @@ class ChangRoberts(Protocol):
             Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join
             when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
-            is not shuffled. Default 0.
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
 
     Needs: no message is lost, no node crashes; any delay, in any order.
     Cost: if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; n ELECTED.
@@ -360,7 +366,7 @@ class ChangRoberts(Protocol):
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
-        shuffle: int = 0,
+        shuffle: bool | int = False,
     ) -> None: ...
 
 class Franklin(Protocol):
@@ -379,8 +385,9 @@ class Franklin(Protocol):
             Messages travel both ways. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join
             when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
-            is not shuffled. Default 0.
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
 
     Needs: no message is lost, no node crashes; any delay; the cost holds only if links deliver in order.
     Cost: 2n messages a round, at most floor(lg n) + 1 rounds, n to announce: at most 2n floor(lg n) + 3n.
@@ -398,7 +405,7 @@ class Franklin(Protocol):
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
-        shuffle: int = 0,
+        shuffle: bool | int = False,
     ) -> None: ...
 
 class Peterson(Protocol):
@@ -417,8 +424,9 @@ class Peterson(Protocol):
             Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join
             when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
-            is not shuffled. Default 0.
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
         variant: Which algorithm runs. Peterson's and Dolev, Klawe and Rodeh's send two messages
             per phase, and the improved one sends one. One of 'peterson', 'peterson_improved',
             'dolev_klawe_rodeh'. Default 'peterson'.
@@ -439,7 +447,7 @@ class Peterson(Protocol):
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
-        shuffle: int = 0,
+        shuffle: bool | int = False,
         variant: str = 'peterson',
     ) -> None: ...
 
@@ -459,8 +467,9 @@ class HirschbergSinclair(Protocol):
             Messages travel both ways. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join
             when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
-            is not shuffled. Default 0.
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
 
     Needs: no message is lost or duplicated, no node crashes; any delay, in any order.
     Cost: at most 8n (1 + ceil(lg n)) messages, n to announce.
@@ -478,7 +487,7 @@ class HirschbergSinclair(Protocol):
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
-        shuffle: int = 0,
+        shuffle: bool | int = False,
     ) -> None: ...
 
 class ItaiRodeh(Protocol):
@@ -501,6 +510,9 @@ class ItaiRodeh(Protocol):
             Default 0.
         ring_size: The ring size that the nodes assume; at most 10^9. With 0, they know the true
             size. Default 0.
+        shuffle: With True, each run and each trial draws its own uniformly random order, which
+            is used instead of `order`. A whole number above 0 is the seed of one order for all
+            runs. Default False.
 
     Needs: the ring's size is known, no message is lost or duplicated, no node crashes; any delay, in any order.
     Cost: O(n log n) messages on average, unbounded in the worst case; n to announce.
@@ -520,6 +532,7 @@ class ItaiRodeh(Protocol):
         initiators: Sequence[Any] = (),
         ids: int = 0,
         ring_size: int = 0,
+        shuffle: bool | int = False,
     ) -> None: ...
 
 class FloodMax(Protocol):
@@ -591,9 +604,11 @@ class ZkRecipe(Protocol):
         session_timeout_ms: How long a client may be silent before the service expires its
             session, rounded up to the next tick. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2
-            to 20 ticks. Default 50.
+            to 20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.
+            Default 50.
         connect_timeout_ms: Range of the time that a client waits for an answer before it tries
-            to connect again. Should exceed a round trip. Default (50, 100).
+            to connect again. Should exceed a round trip. If not given, it is a sixth to a third
+            of the session timeout. Default (50, 100).
         ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it
             is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
         watch: The znode that a waiting member watches: its predecessor's, or the leader's,
@@ -611,7 +626,8 @@ class ZkRecipe(Protocol):
         protected_create: Whether a member that lost the reply to its create looks for its
             znode, by the guid in the name, before it makes another. Default True.
         poll_interval_ms: How often a follower lists the znodes to find out who leads. With 0,
-            it does so only when a watch fires. Default 50.
+            it does so only when a watch fires. If not given, it follows the session timeout as
+            tick_ms does. Default 50.
         mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
             'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
 
@@ -653,29 +669,32 @@ class ZkLock(Protocol):
         session_timeout_ms: How long a client may be silent before the service expires its
             session, rounded up to the next tick. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2
-            to 20 ticks. Default 50.
+            to 20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.
+            Default 50.
         connect_timeout_ms: Range of the time that a client waits for an answer before it tries
-            to connect again. Should exceed a round trip. Default (50, 100).
+            to connect again. Should exceed a round trip. If not given, it is a sixth to a third
+            of the session timeout. Default (50, 100).
         ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it
             is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
-        flavour: With 'kafka', taking the lock increments an epoch znode. With 'yarn', the
-            previous leader is fenced before the next one acts. One of 'kafka', 'yarn'. Default
-            'kafka'.
+        flavour: With 'kafka', taking the lock increments an epoch znode. With 'yarn', a leader
+            steps down one session timeout after it loses its connection. With 'hdfs', the
+            previous leader is fenced before the next one acts. One of 'kafka', 'yarn', 'hdfs'.
+            Default 'kafka'.
 
     Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
-    Cost: n-1 events and 4(n-1) requests with replies when a leader dies (yarn: 3(n-1) + 2, and a Fence); regular pings to the service.
+    Cost: n-1 events and 4(n-1) requests with replies when a leader dies (hdfs: 3(n-1) + 2, and a Fence); regular pings to the service.
     Weaknesses: every change wakes all nodes; no leader while the service is down; an isolated or paused leader may act after its session has expired.
 
     Other Parameters:
         step_down_on_disconnect: Whether a leader stops acting while it is disconnected, or only
             when it learns that its session has expired (Kafka's controller). Default False.
-        fence_timeout_ms: For 'yarn': how long the previous leader has to answer. Should exceed
+        fence_timeout_ms: For 'hdfs': how long the previous leader has to answer. Should exceed
             a round trip. Default 50.
-        unfenced: For 'yarn': whether the new holder acts anyway ('goes_on') or releases the
+        unfenced: For 'hdfs': whether the new holder acts anyway ('goes_on') or releases the
             lock ('gives_up') if the previous leader does not answer. One of 'goes_on',
             'gives_up'. Default 'goes_on'.
-        rejoin_delay_ms: For 'yarn': how long a node waits to rejoin after it releases the lock.
-            Default 1000.
+        rejoin_delay_ms: For 'yarn' and 'hdfs': how long a node waits to rejoin after it
+            releases the lock. Default 1000.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -870,9 +889,11 @@ class Lease(Protocol):
         lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last
             request that it granted; above 0. Default 150.
         renew_interval_ms: Time between a holder's renewal requests. Must be below the part of
-            lease_ttl_ms that the holder relies on. Default 50.
+            lease_ttl_ms that the holder relies on. If not given, it is a third of lease_ttl_ms.
+            Default 50.
         retry_interval_ms: Range of the random time between requests from a member without the
-            lease; above 0. Default (30, 60).
+            lease; above 0. If not given, it is one to two fifths of lease_ttl_ms. Default (30,
+            60).
         drift_bound_ppm: The assumed bound rho on clock drift, in parts per million; below
             500000. A holder relies on only (1 - rho) / (1 + rho) of lease_ttl_ms. Default 200.
         count_from: When a holder starts timing its lease: on sending the request, or on
@@ -920,12 +941,13 @@ class KubernetesLease(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         lease_duration_ms: How long the record must stay unchanged before a candidate takes
-            over; at least 1000. The record stores it rounded down to whole seconds. Default
-            15000.
+            over; at least 1000. The record stores it rounded down to whole seconds. At 10000 or
+            less, the times that are not given shrink in proportion, unless renew_deadline_ms is
+            given. Default 15000.
         renew_deadline_ms: How long a leader tries to renew before it gives up; below
             lease_duration_ms and above retry_period_ms times the jitter factor. Default 10000.
-        retry_period_ms: Time between a leader's renewals, and between retries; above 0. Default
-            2000.
+        retry_period_ms: Time between a leader's renewals, and between retries; above 0. If the
+            default does not fit, it is a fifth of renew_deadline_ms. Default 2000.
         jitter_percent: A candidate adds a random delay of up to this percentage of
             retry_period_ms to each wait; at most 10000. client-go's JitterFactor of 1.2
             corresponds to 120. Default 120.

@@ -315,6 +315,11 @@ class ProtocolRules final : public Rules {
 std::unique_ptr<Rules> make_protocol_rules(const AnyProtocol& protocol,
                                            std::shared_ptr<const void> options, NodeId members,
                                            RulesRequest request) {
+    if (const std::string drawn = protocol.facts(options.get(), members).drawn_option;
+        !drawn.empty()) {
+        invalid(drawn, "True",
+                "must be False or a seed such as 1, because a check explores one fixed cluster");
+    }
     return std::make_unique<ProtocolRules>(protocol, std::move(options), members,
                                            std::move(request));
 }

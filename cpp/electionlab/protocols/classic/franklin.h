@@ -88,7 +88,9 @@ struct Franklin {
         return ring_view(ctx.self, s.memory.leader);
     }
     static About about();
-    static Facts facts(const Options&, NodeId) { return {.usual_leader = UsualLeader::highest}; }
+    static Facts facts(const Options& options, NodeId) {
+        return {.usual_leader = UsualLeader::highest, .drawn_option = options.drawn_option()};
+    }
     static constexpr auto display = franklin_display;
     static Topology topology(const Options& options, NodeId members) {
         return Topology::ring(options.clockwise(), members, /*directed=*/false);

@@ -36,19 +36,35 @@ void check_order(const std::vector<NodeId>& order, NodeId nodes) {
     }
 }
 
-void IdRingOptions::validate(NodeId nodes) const {
-    check_order(order, nodes);
-    if (shuffle != 0 && !order.empty()) {
-        invalid("shuffle", std::to_string(shuffle), "must be 0 when `order` is given");
+Shuffle Shuffle::from_value(const Value& value, std::string_view name) {
+    if (const auto* truth = value.get_if<bool>()) {
+        return {.in_each_run = *truth};
     }
+    const auto* number = value.get_if<std::int64_t>();
+    if (number == nullptr || *number < 0 || *number > std::int64_t{1} << 52) {
+        invalid(std::string(name), show(value),
+                "must be True, False or a whole number from 0 to 2^52");
+    }
+    return {.seed = *number};
+}
+
+void RingOrder::validate(NodeId nodes) const {
+    check_order(order, nodes);
+    if ((shuffle.seed != 0 || shuffle.in_each_run) && !order.empty()) {
+        invalid("shuffle", show(shuffle.to_value()), "must be False when `order` is given");
+    }
+}
+
+void IdRingOptions::validate(NodeId nodes) const {
+    RingOrder::validate(nodes);
     check_ids("initiators", initiators, nodes);
 }
 
-void IdRingOptions::prepare(NodeId nodes) {
-    if (shuffle != 0) {
+void RingOrder::prepare(NodeId nodes) {
+    if (shuffle.seed != 0) {
         // Put the ids in a random order with the Fisher-Yates shuffle.
-        const RandomStream stream = random_stream(trial_key(static_cast<std::uint64_t>(shuffle), 0),
-                                                  no_node, Purpose::scenario);
+        const RandomStream stream = random_stream(
+            trial_key(static_cast<std::uint64_t>(shuffle.seed), 0), no_node, Purpose::scenario);
         tables.shuffled.resize(nodes);
         std::iota(tables.shuffled.begin(), tables.shuffled.end(), NodeId{1});
         for (NodeId left = nodes; left > 1; --left) {
@@ -62,20 +78,24 @@ void IdRingOptions::prepare(NodeId nodes) {
             tables.position[clockwise()[at]] = at;
         }
     }
+}
+
+void IdRingOptions::prepare(NodeId nodes) {
+    RingOrder::prepare(nodes);
     if (!initiators.empty()) {
-        tables.initiates.resize(nodes + std::size_t{1});
+        is_initiator.resize(nodes + std::size_t{1});
         for (const NodeId node : initiators) {
-            tables.initiates[node] = true;
+            is_initiator[node] = true;
         }
     }
 }
 
-const std::vector<NodeId>& IdRingOptions::clockwise() const {
-    EL_ASSERT(shuffle == 0 || !tables.shuffled.empty());
-    return shuffle == 0 ? order : tables.shuffled;
+const std::vector<NodeId>& RingOrder::clockwise() const {
+    EL_ASSERT(shuffle.seed == 0 || !tables.shuffled.empty());
+    return shuffle.seed == 0 ? order : tables.shuffled;
 }
 
-std::size_t IdRingOptions::position(NodeId node) const {
+std::size_t RingOrder::position(NodeId node) const {
     if (!tables.position.empty()) {
         return tables.position[node];
     }
@@ -83,7 +103,7 @@ std::size_t IdRingOptions::position(NodeId node) const {
     return static_cast<std::size_t>(std::ranges::find(ring, node) - ring.begin());
 }
 
-NodeId IdRingOptions::successor(NodeId node, NodeId members) const {
+NodeId RingOrder::successor(NodeId node, NodeId members) const {
     const std::vector<NodeId>& ring = clockwise();
     if (ring.empty()) {
         return node == members ? 1 : node + 1;
@@ -102,8 +122,8 @@ NodeId TwoWayRingOptions::predecessor(NodeId node, NodeId members) const {
 }
 
 bool IdRingOptions::initiates(NodeId node) const {
-    if (!tables.initiates.empty()) {
-        return tables.initiates[node];
+    if (!is_initiator.empty()) {
+        return is_initiator[node];
     }
     return initiators.empty() || std::ranges::find(initiators, node) != initiators.end();
 }

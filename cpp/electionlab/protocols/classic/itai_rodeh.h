@@ -47,7 +47,7 @@ struct ItaiRodehOptions : IdRingOptions {
     std::int64_t ids = 0;
     std::int64_t ring_size = 0;
 
-    static constexpr std::array cluster_wide{"ids"};
+    static constexpr std::array cluster_wide{"ids", "shuffle"};
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
@@ -63,6 +63,7 @@ struct ItaiRodehOptions : IdRingOptions {
         option(
             "ring_size", self.ring_size,
             "The ring size that the nodes assume; at most 10^9. With 0, they know the true size.");
+        option("shuffle", self.shuffle, Shuffle::doc);
     }
     void validate(NodeId nodes) const;
 
@@ -127,7 +128,9 @@ struct ItaiRodeh {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static Facts facts(const Options&, NodeId) { return {.usual_leader = UsualLeader::any}; }
+    static Facts facts(const Options& options, NodeId) {
+        return {.usual_leader = UsualLeader::any, .drawn_option = options.drawn_option()};
+    }
     static constexpr auto display = itai_rodeh_display;
     static Topology topology(const Options& options, NodeId members) {
         return Topology::ring(options.clockwise(), members, /*directed=*/true);

@@ -72,7 +72,9 @@ struct LeLann {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static Facts facts(const Options&, NodeId) { return {.usual_leader = UsualLeader::highest}; }
+    static Facts facts(const Options& options, NodeId) {
+        return {.usual_leader = UsualLeader::highest, .drawn_option = options.drawn_option()};
+    }
     static constexpr auto display = le_lann_display;
     static Topology topology(const Options& options, NodeId members) {
         return Topology::ring(options.clockwise(), members, /*directed=*/true);

@@ -10,20 +10,14 @@
 namespace electionlab {
 namespace {
 
-// Returns the next node clockwise. A linear search is fast enough, because each message already
-// carries a list of up to n nodes.
 NodeId successor(NodeId node, const Ring::Context& ctx) {
-    const std::vector<NodeId>& order = ctx.options.order;
-    if (order.empty()) {
-        return node == ctx.members ? 1 : node + 1;
-    }
-    return node == order.back() ? order.front() : *std::next(std::ranges::find(order, node));
+    return ctx.options.successor(node, ctx.members);
 }
 
 }  // namespace
 
 void RingOptions::validate(NodeId nodes) const {
-    check_order(order, nodes);
+    RingOrder::validate(nodes);
     const auto positive = [](const char* name, Duration value) {
         if (value.ns <= 0) {
             invalid(name, show(value.to_ms()), "must be above 0");
@@ -51,6 +45,7 @@ EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {
             .election_time =
                 std::max(options.round_timeout, capped_product(options.ack_timeout, 2 * nodes)),
             .detection_timer = "leader",
+            .drawn_option = options.drawn_option(),
             .reply_timeout = {options.ack_timeout, "ack timeout"}};
 }
 

@@ -14,7 +14,8 @@
 //              with a higher id than its leader's, it follows the sender. Two concurrent elections
 //              therefore end with one leader.
 // Assumptions: Delays are bounded, and nodes fail only by crashing. A slow node may be skipped, and
-//              is then missing from the list.
+//              is then missing from the list. So is a node that restarts during an election, which
+//              may then follow a lower node.
 // Cost:        For each initiator, every live node receives two messages and acknowledges both. The
 //              messages carry lists, so they contain Theta(n^2) ids in total.
 // Weaknesses:  No epoch, hence no fencing token; each part of a partition elects its own leader.
@@ -28,6 +29,7 @@
 #include "electionlab/core/id_list.h"
 #include "electionlab/node/mutations.h"
 #include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/id_ring.h"
 
 namespace electionlab {
 
@@ -43,8 +45,7 @@ enum class RingMutation : std::uint8_t {
     orphans_pass,  ///< bug: an ELECTION whose initiator has died keeps circulating
 };
 
-struct RingOptions {
-    std::vector<NodeId> order;
+struct RingOptions : RingOrder {
     Duration ack_timeout = ms(40);
     Duration round_timeout = ms(600);
     Duration heartbeat_interval = ms(50);
@@ -69,6 +70,7 @@ struct RingOptions {
                "the heartbeat interval plus the variation in delay. After an election, a node "
                "waits at least n ack_timeout_ms, because the winner may hear the result only after "
                "the other nodes have been skipped.");
+        option("shuffle", self.shuffle, Shuffle::doc);
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
@@ -168,7 +170,7 @@ struct Ring {
     /// Elections travel clockwise. Acknowledgements, heartbeats and messages that skip a dead node
     /// leave the ring, but the ring is still what a picture should show.
     static Topology topology(const Options& options, NodeId members) {
-        Topology ring = Topology::ring(options.order, members, /*directed=*/true);
+        Topology ring = Topology::ring(options.clockwise(), members, /*directed=*/true);
         ring.uses_all_links = true;
         return ring;
     }

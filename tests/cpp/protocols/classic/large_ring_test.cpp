@@ -17,7 +17,7 @@ namespace {
 
 IdRingOptions shuffled_ring(NodeId nodes, std::int64_t seed) {
     IdRingOptions options;
-    options.shuffle = seed;
+    options.shuffle.seed = seed;
     options.validate(nodes);
     options.prepare(nodes);
     return options;
@@ -93,7 +93,7 @@ TEST_CASE("id_ring: the lookup tables agree with a linear search", "[rings][opti
 TEST_CASE("id_ring: `order` and `shuffle` cannot be combined", "[rings][options][errors]") {
     const auto make = [](const Value& options) { return Story("chang_roberts", 3, options); };
     CHECK_THROWS_WITH(make(Dict{{"order", List{1, 3, 2}}, {"shuffle", 1}}),
-                      contains("shuffle=1: must be 0 when `order` is given"));
+                      contains("shuffle=1: must be False when `order` is given"));
     CHECK_THROWS_WITH(make(Dict{{"shuffle", -1}}), contains("shuffle=-1"));
     CHECK(make(Dict{{"shuffle", 5}})->options().find("order")->to_json() == "[]");
 }
