@@ -117,3 +117,19 @@ def test_etcd_counts_its_timeout_in_whole_ticks() -> None:
 def test_a_wrong_setting_is_named(name: str, settings: dict[str, Any], message: str) -> None:
     with pytest.raises(ValueError, match=message):
         el.presets[name].from_settings(3, **settings)
+
+
+@pytest.mark.parametrize("others", [[3], [2, 3]])
+def test_a_yarn_manager_that_is_cut_off_steps_down_by_itself(others: list[int]) -> None:
+    cluster = el.Cluster(el.presets["yarn"].make(2), initial_leader=1, seed=1)
+    cluster.run_for(5000)
+    cluster.cut(1, others, both_ways=True)
+    cluster.run_for(60_000)
+    assert 10_000 * 2 / 3 - 2100 < cluster.metrics["split_brain_ms"] < 10_000 * 2 / 3
+
+
+def test_a_yarn_manager_that_reconnects_in_time_stays_active() -> None:
+    cluster = el.Cluster(el.presets["yarn"].make(2), initial_leader=1, seed=1)
+    cluster.crash(3, restart_after_ms=8000)
+    cluster.run_for(60_000)
+    assert (cluster.leader, cluster.metrics["leaderships"]) == (1, 1)

@@ -1,0 +1,91 @@
+"""Options that the user did not set follow those that were set, or the run's seed."""
+
+import pickle
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+import electionlab as el
+
+CLASSES = el.protocols.PROTOCOLS
+RINGS = [cls for cls in CLASSES.values() if "shuffle" in cls(3).options]
+PROTOCOLS = {name: cls(3) for name, cls in CLASSES.items()} | {
+    name: preset.make(3) for name, preset in el.presets.items()
+}
+
+
+@pytest.mark.filterwarnings("ignore:.*not below")
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_no_timeout_is_refused_because_of_an_option_that_was_not_given(name: str) -> None:
+    protocol = PROTOCOLS[name]
+    for option, time in protocol.options.items():
+        if option.endswith(("timeout_ms", "ttl_ms", "duration_ms", "tick_time_ms")):
+            for factor in (0.1, 100):
+                value = np.multiply(time, factor).tolist()
+                changed = protocol.replace(**{option: value})
+                assert changed.options[option] == pytest.approx(value)
+                assert changed.replace(**{option: time}) == protocol
+
+
+def test_a_real_session_timeout_needs_no_second_option() -> None:
+    over = {"session_timeout_ms": [6000, 30_000]}
+    result = el.sweep(el.ZkRecipe(3), over=over, trials=5, threads=1)
+    assert list(result.to_frame()["trials"]) == [5, 5]
+    recipe = el.ZkRecipe(3, session_timeout_ms=30_000)
+    assert recipe.options["tick_ms"] == recipe.options["poll_interval_ms"] == 2000
+    assert repr(recipe) == "ZkRecipe(nodes=3, session_timeout_ms=30000)"
+    for copy in (pickle.loads(pickle.dumps(recipe)), recipe.with_workload(el.Resource())):
+        assert copy.replace(session_timeout_ms=600).options["tick_ms"] == 100
+
+
+def test_a_given_time_stays_although_it_equals_the_default() -> None:
+    lease = el.Lease(3, renew_interval_ms=50).replace(lease_ttl_ms=900)
+    assert repr(lease) == "Lease(nodes=3, lease_ttl_ms=900, renew_interval_ms=50)"
+    assert el.sweep(lease, trials=1, threads=1).replay(0, 0).protocol == lease
+    with pytest.raises(ValueError, match="tick_ms=50"):
+        el.ZkRecipe(3, tick_ms=50).replace(session_timeout_ms=6000)
+
+
+def test_a_products_times_stay_while_they_fit() -> None:
+    for make in (el.KubernetesLease, el.presets["kubernetes"].make):
+        assert make(3, lease_duration_ms=60_000).options["retry_period_ms"] == 2000
+        assert make(3, lease_duration_ms=1500).options["retry_period_ms"] == 200
+        with pytest.raises(ValueError, match="renew_deadline_ms"):
+            make(3, lease_duration_ms=1500, renew_deadline_ms=10_000)
+
+
+def test_shuffled_trials_send_the_mean_over_all_orders() -> None:
+    network = el.Network(one_way_delay_ms=5)
+    result = el.sweep(el.ChangRoberts(32, shuffle=True), network=network, trials=400, threads=1)
+    messages = result.column("messages")
+    assert messages.mean() == pytest.approx(32 * sum(1 / k for k in range(1, 33)) + 32, abs=3)
+    assert result.replay(0, 7).metrics["messages"]["sent"] == messages[7]
+
+
+@pytest.mark.parametrize("ring", RINGS)
+def test_a_shuffled_run_and_its_file_know_the_order(ring: Any, tmp_path: Path) -> None:
+    protocol = ring(list("abcdef"), shuffle=True)
+    cluster = el.Cluster(protocol, seed=1)
+    cluster.settle()
+    topology = cluster.protocol.topology
+    assert topology != el.Cluster(protocol, seed=2).protocol.topology
+    used = {frozenset((e.peer, e.node)) for e in cluster.pending if e.kind == "message"}
+    assert used == set(map(frozenset, topology.edges or ()))
+    cluster.trace.save(tmp_path / "run.jsonl")
+    assert el.Trace.load(tmp_path / "run.jsonl").topology == topology
+    assert protocol != protocol.replace(shuffle=1)
+    with pytest.raises(ValueError, match="shuffle=True"):
+        _ = protocol.topology
+    with pytest.raises(ValueError, match="shuffle=True"):
+        el.check(protocol)
+
+
+def test_a_node_with_its_own_options_is_on_the_same_ring() -> None:
+    hashes = set()
+    for options in ({}, {2: {"ack_timeout_ms": 40}}):
+        cluster = el.Cluster(el.Ring(6, shuffle=True), seed=1, options=options)
+        cluster.run_until_leader(agreed=True)
+        hashes.add(cluster.trace.hash)
+    assert len(hashes) == 1
