@@ -281,7 +281,10 @@ presets: Mapping[str, Preset] = _Presets(
             "ms; Learner: 5 tries, leaderConnectDelayDuringRetryMs=100",
             differs="a crashed process closes its connections, so its peers notice immediately "
             "and do not wait for syncLimit; in the model a crash is silent, like a power failure, "
-            "unless the command CloseConnections comes right before it",
+            "unless the command CloseConnections comes right before it; the model leaves out three "
+            "or four synced writes of epoch files, the warm-up of the JVM and the new leader's "
+            "snapshot, which add about 90 ms with little data and grow with it; that matters after "
+            "a kill, but hardly beside the 10 s in which a silent leader goes unnoticed",
         ),
         "curator_latch": Preset(
             system="Apache Curator 5 LeaderLatch on ZooKeeper",

@@ -97,7 +97,7 @@ def test_kafkas_partition_leaders_are_appointed_by_an_elected_controller(seed: i
 
 
 @SEEDS
-def test_yarns_breadcrumb_znode_prevents_two_active_leaders_but_a_lock_alone_does_not(
+def test_yarns_timer_limits_the_time_with_two_leaders_and_a_breadcrumb_prevents_it(
     seed: int,
 ) -> None:
     def of(label: str, what: str) -> float:
@@ -105,6 +105,7 @@ def test_yarns_breadcrumb_znode_prevents_two_active_leaders_but_a_lock_alone_doe
 
     assert of("lock only", "two active (ms)") > 400
     assert of("lock only", "runs with two active") == RUNS
+    assert 0 < of("timer", "two active (ms)") < 200
     assert of("breadcrumb", "runs with two active") == 0
     assert of("unreachable, goes on", "runs with two active") == RUNS
     assert of("unreachable, gives up", "runs with two active") == 0
@@ -112,6 +113,7 @@ def test_yarns_breadcrumb_znode_prevents_two_active_leaders_but_a_lock_alone_doe
     took_over = {label: facts[label]["took over"] for label in result("yarn", seed).clusters}
     assert took_over == {
         "lock only": "yes",
+        "timer": "yes",
         "breadcrumb": "yes",
         "unreachable, goes on": "yes",
         "unreachable, gives up": "no",

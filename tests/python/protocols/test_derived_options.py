@@ -43,7 +43,7 @@ def test_a_real_session_timeout_needs_no_second_option() -> None:
 def test_a_given_time_stays_although_it_equals_the_default() -> None:
     lease = el.Lease(3, renew_interval_ms=50).replace(lease_ttl_ms=900)
     assert repr(lease) == "Lease(nodes=3, lease_ttl_ms=900, renew_interval_ms=50)"
-    assert el.sweep(lease, trials=1, threads=1).replay(0, 0).protocol == lease
+    assert el.sweep(lease, trials=1, threads=1).cluster(0, 0).protocol == lease
     with pytest.raises(ValueError, match="tick_ms=50"):
         el.ZkRecipe(3, tick_ms=50).replace(session_timeout_ms=6000)
 
@@ -61,14 +61,14 @@ def test_shuffled_trials_send_the_mean_over_all_orders() -> None:
     result = el.sweep(el.ChangRoberts(32, shuffle=True), network=network, trials=400, threads=1)
     messages = result.column("messages")
     assert messages.mean() == pytest.approx(32 * sum(1 / k for k in range(1, 33)) + 32, abs=3)
-    assert result.replay(0, 7).metrics["messages"]["sent"] == messages[7]
+    assert result.cluster(0, 7).metrics["messages"]["sent"] == messages[7]
 
 
 @pytest.mark.parametrize("ring", RINGS)
 def test_a_shuffled_run_and_its_file_know_the_order(ring: Any, tmp_path: Path) -> None:
     protocol = ring(list("abcdef"), shuffle=True)
     cluster = el.Cluster(protocol, seed=1)
-    cluster.settle()
+    cluster.run_for(1)
     topology = cluster.protocol.topology
     assert topology != el.Cluster(protocol, seed=2).protocol.topology
     used = {frozenset((e.peer, e.node)) for e in cluster.pending if e.kind == "message"}

@@ -397,7 +397,7 @@ def _play_kafka(seed: int, runs: int) -> Findings:
 def _resource_manager(
     seed: int, *, everybody: bool, record: bool = True, **options: Any
 ) -> Cluster:
-    """Runs YARN's election, and cuts the active ResourceManager off from the lock service.
+    """Runs a lock election, and cuts the active ResourceManager off from the lock service.
 
     With ``everybody``, it is cut off from the other ResourceManagers too.
     """
@@ -416,25 +416,27 @@ def _resource_manager(
 
 _YARN_SETUPS: dict[str, dict[str, Any]] = {
     "lock only": {"everybody": False, "flavour": "kafka"},
-    "breadcrumb": {"everybody": False, "flavour": "yarn"},
-    "unreachable, goes on": {"everybody": True, "flavour": "yarn", "unfenced": "goes_on"},
-    "unreachable, gives up": {"everybody": True, "flavour": "yarn", "unfenced": "gives_up"},
+    "timer": {"everybody": False, "flavour": "yarn"},
+    "breadcrumb": {"everybody": False, "flavour": "hdfs"},
+    "unreachable, goes on": {"everybody": True, "flavour": "hdfs", "unfenced": "goes_on"},
+    "unreachable, gives up": {"everybody": True, "flavour": "hdfs", "unfenced": "gives_up"},
 }
 
 
 @case("""
-    yarn (use): YARN's ResourceManager and its breadcrumb
+    yarn (use): YARN's timer and HDFS's breadcrumb
 
     The active ResourceManager loses contact with the coordination service but keeps running. Can
     two be active at once?
 
     Its session expires, and another node takes the lock. With only a lock, the old manager stays
-    active until it learns that its session has expired. In YARN, the new manager reads the name of
-    its predecessor from a breadcrumb znode and tells it to stop before taking over. If the
-    predecessor is unreachable, the new manager must either risk two active managers or not take
-    over.
+    active until it learns that its session has expired. In YARN, it steps down by itself one
+    session timeout after it has lost its connection, so two are active for a limited time. In HDFS,
+    the new leader reads the name of its predecessor from a breadcrumb znode and tells it to stop
+    before taking over. If the predecessor is unreachable, the new leader must either risk two
+    active nodes or not take over.
 
-    Source: Apache Hadoop, org.apache.hadoop.ha.ActiveStandbyElector
+    Source: Apache Hadoop, org.apache.hadoop.ha.ActiveStandbyElector and YARN's elector service
 """)
 def _play_yarn(seed: int, runs: int) -> Findings:
     facts: Facts = defaultdict(dict)
@@ -459,7 +461,11 @@ def _play_yarn(seed: int, runs: int) -> Findings:
             cluster="lock only",
         ),
         Timeline(
-            title="With the breadcrumb, the successor stops node 1 before it takes over",
+            title="In YARN, node 1 steps down by itself, but its successor does not wait",
+            cluster="timer",
+        ),
+        Timeline(
+            title="With HDFS's breadcrumb, the successor stops node 1 before it takes over",
             cluster="breadcrumb",
         ),
         Timeline(

@@ -148,7 +148,7 @@ class ProtocolBenchmark:
 
         The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
         """
-        shuffled, patience_ms = "shuffle" in self.subject.option_names, self._plan.patience_ms
+        shuffled, patience_ms = self.subject.depends_on_order, self._plan.patience_ms
         if not shuffled and self.subject.label != "paxos":
             return None
         measure = "worst_order_messages" if shuffled else "one_proposer_messages"

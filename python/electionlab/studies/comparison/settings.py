@@ -131,10 +131,17 @@ class Subject:
         """Builds the protocol for one run. For a ring, ``seed`` decides the order of the nodes."""
         if self.given is not None:
             return self.given
-        if "shuffle" in self.option_names and "order" not in options:
+        if self.depends_on_order and "order" not in options:
             # Add 1 to the seed, because a shuffle seed of 0 means no shuffling.
             options["shuffle"] = seed + 1
         return comparable(self.label, nodes, self.timeout_ms, **options)
+
+    @property
+    def depends_on_order(self) -> bool:
+        """Whether it elects once by comparing ids on a ring, whose order then decides the cost."""
+        if "shuffle" not in self.option_names or self.about["fails_over"]:
+            return False
+        return bool(PROTOCOLS[self.name](NODES).facts["usual_leader"] == "highest")
 
     @property
     def option_names(self) -> set[str]:
