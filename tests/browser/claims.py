@@ -344,7 +344,10 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"(.*) (?:is|are) running for election": lambda e, who: names(e, who, e.candidates),
     r"Nodes ran for election (\d+) times, and nobody won(?:; links are cut)?":
         lambda e, k: e.cluster.metrics["candidacies"] >= k,
-    r"No node has run for election yet": lambda e: not e.candidates,
+    r"(\d+) % of all messages were lost":
+        lambda e, k: k >= 33 and e.cluster.network.loss_probability,
+    r"None of them has stepped down yet": lambda e: len(e.leaders) > 1,
+    r"No node is running for election|No node has run for election yet": lambda e: not e.candidates,
     r"Node (\d) (.*), but (.*) still follows? it": lambda e, n, how, who: is_out(e, n, how)
         and names(e, who, [k for k in e.running if k != n and e.nodes[k].leader == n]),
     r"(?:A|(\d+)) stale writes? (?:was|were) accepted":

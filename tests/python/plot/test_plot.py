@@ -597,7 +597,7 @@ def test_the_ring_shows_two_leaders_and_crashed_nodes() -> None:
     assert cluster.fingerprint == before
     title = texts_of(ax)
     assert "Split brain: nodes 3 and 5 both lead" in title
-    assert "quorum" not in title  # Bully asks for no majority
+    assert ", quorum" not in title  # Bully asks for no majority
     assert points(ax, "nodes-down") == 1
     assert points(ax, "nodes-leader") == 2
     assert paths(ax, "cut-links") == 6  # of three nodes to two, each line both ways

@@ -454,8 +454,9 @@ export function sentencesOf(animation) {
     };
 
     if (!found.length && first === 0) {
-        const opening = about.members === 1 ? "One computer needs a leader."
-            : `${capital(count(about.members))} computers need one leader.`;
+        const goal = states[0].diagnosis?.success ?? "leader";
+        const opening = about.members === 1 ? `One computer needs a ${goal}.`
+            : `${capital(count(about.members))} computers need one ${goal}.`;
         for (const text of [opening, ...rulesOf(about)]) say(0, text, { isRule: true });
     } else if (!found.length) {
         const leaders = run.leaders();
