@@ -418,10 +418,13 @@ bool TrialRunner::settle(bool& found) {
             return true;
         }
         before = simulation_.monitor().measures();
-        if (next ? !advance(std::min(*next, end)) : !run_to_end(simulation_, end, found)) {
+        // After a scheduled action, the goal comes first, as it does after the experiment's own.
+        const bool seeks_goal = !next || *next <= simulation_.last_scheduled();
+        if ((next && !advance(std::min(*next, end))) ||
+            (seeks_goal && !run_to_end(simulation_, end, found))) {
             return false;
         }
-        if (next ? *next > end : !found) {
+        if (next > end || (seeks_goal && !found)) {
             break;
         }
     }
@@ -441,7 +444,7 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
         const Instant scheduled = simulation_.last_scheduled();
         return until != Until::horizon &&
                (baseline_.must_settle ||
-                (scheduled.ns >= 0 && scheduled + settling_time_ > simulation_.now()));
+                (scheduled.ns >= 0 && scheduled + settling_time_ > baseline_.from));
     };
     bool found = true;
     lower_bounds_ = 0;

@@ -87,7 +87,6 @@ def test_an_initial_leader_cannot_start_late() -> None:
     "experiment",
     [
         experiments.partition(lasting_ms=2000),
-        experiments.rolling_restart(every_ms=1000),
         experiments.schedule([(2000, actions.isolate("leader"))]),
         experiments.schedule([(2000, actions.isolate("leader"))], measure_from=0),
     ],

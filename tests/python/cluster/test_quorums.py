@@ -11,6 +11,8 @@ import pytest
 import electionlab as el
 from electionlab.studies.comparison.faults import FAULTS, FaultContext
 from electionlab.sweeps.formulas import FORMULAS, Setting
+from electionlab.sweeps.points import Base, make_points
+from electionlab.sweeps.replay import start_trial
 from tests.python.model.python_protocols import PythonRaft
 
 WEIGHTS = el.Quorum.weighted([3, 1, 1])
@@ -40,8 +42,11 @@ def smallest_quorums(cluster: el.Cluster) -> list[str]:
 
 
 def sides(protocol: Any, **parameters: Any) -> Any:
-    experiment = el.experiments.partition(**{"leader": "first", **parameters})
-    return experiment.engine_form(protocol, {})["moments"][0]["action"]["groups"]
+    usual = el.experiments.partition().initial_leader(protocol, {}) or protocol.labels[0]
+    experiment = el.experiments.partition(**{"leader": usual, "lasting_ms": None, **parameters})
+    cluster = start_trial(make_points(Base(protocol, experiment), [{}], 0)[0], 0)
+    far = [node for node in cluster.labels if cluster.is_cut(experiment.leader, node)]
+    return [[node for node in cluster.labels if cluster.is_cut(far[0], node)], far]
 
 
 # --- has_quorum -----------------------------------------------------------------------------------
@@ -243,8 +248,8 @@ def test_the_partition_experiment_splits_the_brain_of_three_voters(protocol: Any
     ids=repr,
 )
 def test_an_experiment_starts_with_the_first_node_that_may_lead(protocol: Any) -> None:
-    for experiment in ("leader_crash", "pause", "partition", "rolling_restart"):
-        assert getattr(el.experiments, experiment)().initial_leaders(protocol, {})[0] == 2
+    for experiment in ("leader_crash", "pause", "partition"):
+        assert getattr(el.experiments, experiment)().initial_leader(protocol, {}) == 2
 
 
 @pytest.mark.slow
@@ -415,8 +420,8 @@ def test_quorums_are_given_in_labels(labels: list[Any]) -> None:
     cluster = warm(protocol, leader=second)
     assert cluster.has_quorum([second, third])
     assert not cluster.has_quorum([first, second])
-    assert el.experiments.leader_crash().initial_leaders(protocol, {})[0] == second
-    assert el.experiments.leader_crash(leader=third).initial_leaders(protocol, {})[0] == third
+    assert el.experiments.leader_crash().initial_leader(protocol, {}) == second
+    assert el.experiments.leader_crash(leader=third).initial_leader(protocol, {}) == third
     assert sides(protocol) == [[second], [first, third, fourth]]
     assert sides(el.Lease(labels))[1] == [second, third, fourth, "lease manager"]
     with pytest.raises(ValueError, match="leader=99: must be one of the nodes"):
@@ -425,7 +430,7 @@ def test_quorums_are_given_in_labels(labels: list[Any]) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7, 3]], ids=repr)
-@pytest.mark.parametrize("name", ["leader_crash", "pause", "partition", "rolling_restart"])
+@pytest.mark.parametrize("name", ["leader_crash", "pause", "partition"])
 def test_experiments_give_the_same_trials_with_labels(labels: list[Any], name: str) -> None:
     experiment = getattr(el.experiments, name)()
     counted, named = (

@@ -72,10 +72,17 @@ def test_each_swept_protocol_gets_the_default_that_it_has_alone() -> None:
     assert mixed.experiment == "leader_crash(), cold_start()"
 
 
-def test_a_python_protocol_gets_a_warm_up_only_if_it_ignores_the_initial_leader() -> None:
-    assert el.sweep(PythonRaft(3), trials=1).experiment == "leader_crash()"
-    result = el.sweep(Lowest(3), trials=5)
-    assert result.experiment == "leader_crash(leader=None, warm_up_ms=2000)"
+def test_a_python_protocol_elects_unless_it_declares_and_obeys_a_usual_leader() -> None:
+    class Declared(PythonRaft):
+        usual_leader = "highest"
+
+    class Ignored(Lowest):
+        usual_leader = "highest"
+
+    for kind, leader in (PythonRaft, None), (Declared, 3), (Ignored, None), (Lowest, None):
+        result = el.sweep(kind(3), trials=5)
+        assert result.cluster(0, 0).config["initial_leader"] == leader
+        assert ("is elected" in repr(result)) == (leader is None)
     assert ((result["agreed_ms"] > 290) & (result["agreed_ms"] <= 600)).all()
 
     class Once(Lowest):
@@ -84,8 +91,26 @@ def test_a_python_protocol_gets_a_warm_up_only_if_it_ignores_the_initial_leader(
     assert el.sweep(Once(3), trials=1).experiment == "cold_start()"
 
 
+@pytest.mark.parametrize("kind", ["leader_crash", "pause", "partition"])
+def test_the_default_leader_is_one_that_would_lead(kind: str) -> None:
+    raft = el.Raft(5, priorities=[10, 10, 10, 80, 100])
+    fault = getattr(el.experiments, kind)(**{} if "crash" in kind else {"lasting_ms": 10_000})
+    result = el.sweep(raft, experiment=fault, trials=30)
+    assert set(result["old_leader"]) <= {4, 5}
+    assert np.isfinite(result["elected_ms"]).all()
+
+
+def test_an_elected_leader_fails_over_as_in_a_cluster_that_has_run_for_long() -> None:
+    raft = el.Raft(5, priorities=[100, 50, 50, 50, 50])
+    late = el.experiments.leader_crash(leader=None, warm_up_ms=3000)
+    default, long_run = (
+        el.sweep(raft, experiment=e, trials=300)["agreed_ms"] for e in (None, late)
+    )
+    assert np.median(default) == pytest.approx(np.median(long_run), rel=0.05)
+
+
 def test_unmeasured_trials_cause_one_warning_with_their_number() -> None:
-    early = el.experiments.leader_crash(heartbeat_interval_ms=200)
+    early = el.experiments.leader_crash(heartbeat_interval_ms=200, leader=1)
     with pytest.warns(el.types.UsageWarning) as caught:
         result = el.sweep(Lowest(3), {"nodes": [2, 3]}, experiment=early, trials=20)
     count = np.count_nonzero(result.column("measured") == 0)
@@ -110,7 +135,7 @@ def test_a_result_names_its_experiment(tmp_path: Path) -> None:
 def test_the_default_initial_leader_would_have_stayed_the_leader(name: str) -> None:
     protocol = EVERY_PROTOCOL[name]
     if protocol.about["fails_over"]:
-        leader = el.experiments.leader_crash().initial_leaders(protocol, {})[0]
+        leader = el.experiments.leader_crash().initial_leader(protocol, {})
         cluster = el.Cluster(protocol, initial_leader=leader, seed=1, record=False)
         cluster.run(5000)
         assert cluster.leader == leader

@@ -25,7 +25,6 @@ pytestmark = pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7
         (experiments.leader_crash, {"leader": 1}),
         (experiments.pause, {"leader": 2}),
         (experiments.partition, {"leader": 3}),
-        (experiments.rolling_restart, {"leader": 1}),
         (experiments.watch, {}),
         (experiments.watch, {"watched": 2}),
         (experiments.watch, {"watched": 1, "watcher": 3}),

@@ -89,8 +89,6 @@ ISOLATION = [(100, el.actions.isolate("leader"))]
         (X.leader_crash(until="committed"), "elected committed", "committed"),
         (X.partition(), "elected agreed split_brain", "agreed"),
         (X.pause(), "elected agreed", "agreed"),
-        (X.rolling_restart(), "no_leader no_agreed_leader", "no_leader"),
-        (X.rolling_restart(until="committed"), "no_commit no_leader no_agreed_leader", "no_commit"),
         (X.schedule(ISOLATION, leader=1, measure_from=0), f"elected agreed {DOWNTIMES}", "agreed"),
         (X.schedule([(9, el.actions.crash(2))], leader=1, measure_from=0), DOWNTIMES, "no_leader"),
         (X.schedule([], leader=1, until="horizon", horizon_ms=500), DOWNTIMES, "no_leader"),

@@ -276,7 +276,8 @@ def test_a_python_protocol_is_swept_like_any_other() -> None:
     ("engine", "python"), [(el.Raft(5), PythonRaft(5)), (el.Bully(3), PythonBully(3))], ids=repr
 )
 def test_protocol_rewritten_in_python_has_the_same_trials(engine: Any, python: Any) -> None:
-    leader = experiments.leader_crash().initial_leaders(engine, {})[0]
+    leader = experiments.leader_crash().initial_leader(engine, {})
+    python.time_scale_ms = engine.facts["time_scale_ms"] + (engine.facts["election_time_ms"] or 0)
     interval_ms = engine.options["heartbeat_interval_ms"]
     beat: dict[str, Any] = {"heartbeat_interval_ms": interval_ms, "leader": leader}
     for experiment in (
@@ -284,7 +285,6 @@ def test_protocol_rewritten_in_python_has_the_same_trials(engine: Any, python: A
         experiments.leader_crash(horizon_ms=2000, **beat),
         experiments.pause(lasting_ms=400, horizon_ms=2000, **beat),
         experiments.partition(lasting_ms=(300, 500), **beat),
-        experiments.rolling_restart(start_ms=(900, 1000), horizon_ms=9000, leader=leader),
         experiments.schedule(
             [((10, 90), el.actions.crash(2)), (200, el.actions.restart(2))], measure_from=0
         ),
@@ -337,9 +337,6 @@ def test_each_experiment_has_its_documented_effect() -> None:
     split = raft(experiment=experiments.partition(at=0, lasting_ms=1000))
     assert (split.column("split_brain_ms") > 0).all()  # no CheckQuorum: the old leader goes on
     assert (split.column("violated") == 0).all()
-    rolled = raft(experiment=experiments.rolling_restart(start_ms=100), trials=10)
-    assert (rolled.column("agreed_ms") > 0).all()
-    assert (rolled.column("elapsed_ms") >= 4 * 2000 + 500).all()
     elected = raft(experiment=experiments.leader_crash(leader=None, warm_up_ms=1000), trials=10)
     assert (elected.column("from_ms") >= 1000).all()
     assert elected.column("measured").all()
@@ -354,8 +351,7 @@ def test_experiments_are_immutable_comparable_and_validated() -> None:
         lambda: experiments.leader_crash(at=(0.5, 0.2)),
         lambda: experiments.cold_start(until="never"),
         lambda: experiments.cold_start(horizon_ms=0),
-        lambda: experiments.partition(leader=None, warm_up_ms=500),
-        lambda: experiments.rolling_restart(down_ms=10, every_ms=10),
+        lambda: experiments.pause(lasting_ms="long"),
         lambda: experiments.leader_crash(leader=None),
         lambda: experiments.schedule([(1, 2)]),
         lambda: experiments.schedule([(1, el.actions.heal())], measure_from=1),

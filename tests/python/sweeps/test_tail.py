@@ -168,7 +168,7 @@ def test_ctrl_c_ends_a_repetition_that_would_take_hours() -> None:
         ("above_ms", math.nan),
         ("measure", "messages"),
         ("experiment", "leader_crash"),
-        ("experiment", el.experiments.rolling_restart()),
+        ("experiment", el.experiments.schedule([(0, el.actions.crash(1)), (9, el.actions.heal())])),
         ("experiment", el.experiments.watch()),
         ("experiment", el.experiments.custom(lambda cluster: {})),
         ("relative_error", 0),

@@ -26,7 +26,6 @@ EXPERIMENTS = [
     experiments.partition(lasting_ms=(300, 600), heartbeat_interval_ms=50),
     # This partition heals after the horizon.
     experiments.partition(lasting_ms=600, horizon_ms=200, heartbeat_interval_ms=50),
-    experiments.rolling_restart(start_ms=100, down_ms=100, every_ms=300),
     experiments.schedule(
         [((0, 400), A.crash("random")), ((0, 400), A.crash("leader")), (200, A.heal())],
         measure_from=1,

@@ -1,0 +1,156 @@
+"""A trial lasts until its faults have played out, and says what its end has cut short."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+import electionlab as el
+from electionlab import _core, actions, experiments
+from tests.python.sweeps.test_default_experiment import EVERY_PROTOCOL, Lowest
+
+pytestmark = pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+
+FAIL_OVER = [name for name, protocol in EVERY_PROTOCOL.items() if protocol.about["fails_over"]]
+STAGES = ["detection_ms", "elected_ms", "followed_ms", "agreed_ms"]
+
+
+def sweep(protocol: Any, experiment: Any = None, trials: int = 10, **more: Any) -> Any:
+    return el.sweep(
+        protocol,
+        experiment=experiment,
+        trials=trials,
+        threads=1,
+        common_random_numbers=True,
+        **more,
+    )
+
+
+def test_a_paused_leader_wakes_within_its_trial() -> None:
+    result = sweep(el.presets["kubernetes"].make(3), experiments.pause(lasting_ms=30_000))
+    found = result.estimate("split_brain_ms", "median")
+    assert found.value == pytest.approx(10_000, rel=0.1)  # the renew deadline
+    assert not found.at_least
+
+
+def test_an_endless_split_brain_is_a_lower_bound_also_in_a_file(tmp_path: Path) -> None:
+    kept = ["split_brain_ms", "no_leader_ms"]
+    result = sweep(el.Bully(5), experiments.partition(lasting_ms=None), measures=kept)
+    result.to_parquet(tmp_path / "result.parquet")
+    for each in result, el.sweeps.Sweep.read_parquet(tmp_path / "result.parquet"):
+        assert [each.estimate(name, "mean").at_least for name in kept] == [True, False]
+
+
+def test_a_scheduled_fault_gets_time_to_act() -> None:
+    slow = experiments.schedule([(1000, actions.slow("leader", 500))], leader=1, horizon_ms=5000)
+    assert (sweep(el.Raft(5), slow)["leader_changes"] >= 1).all()
+
+
+def test_the_downtime_of_a_scheduled_crash_has_no_cold_start() -> None:
+    result = sweep(el.Raft(5), experiments.schedule([(1000, actions.crash("leader"))]))
+    assert result["no_leader_ms"] == pytest.approx(result["elected_ms"])
+
+
+@pytest.mark.parametrize("fault", [experiments.pause, experiments.partition])
+def test_the_limit_waits_for_a_long_fault_unless_it_is_given(fault: Any) -> None:
+    whole = sweep(el.Bully(3), fault(lasting_ms=70_000), 2)
+    assert (whole["leader"] == 3).all()
+    assert not whole.estimate("leader_changes", "mean").at_least
+    cut = sweep(el.Bully(3), fault(lasting_ms=70_000, horizon_ms=2000), 2)
+    assert (cut["elapsed_ms"] == 2000).all()
+    assert cut.estimate("leader_changes", "mean").at_least
+    assert not cut.estimate("elected_ms", "mean").at_least
+
+
+def test_the_waits_follow_the_timers_of_a_protocol_that_declares_nothing() -> None:
+    class Slow(Lowest):
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
+            ctx.broadcast("Alive")
+            ctx.set_timer("round", 100_000)
+
+    assert (sweep(Slow(3), trials=3)["agreed_ms"] > 100_000).all()
+    assert el.Cluster(Slow(3), seed=1).run_until_leader()
+
+
+def test_a_chosen_value_ends_a_trial() -> None:
+    result = sweep(el.Paxos(3, values=[7, 8, 9]), trials=3)
+    assert not result["censored"].any()
+    for trial, ms in enumerate(result["agreed_ms"]):
+        cluster = result.cluster(0, trial)
+        assert cluster.now == ms > result["elected_ms"][trial]
+        assert all(node.chosen["ballot"]["round"] for node in cluster.nodes.values())
+        cluster.undo()
+        assert not all(node.chosen["ballot"]["round"] for node in cluster.nodes.values())
+
+
+def test_a_cluster_that_keeps_changing_its_leader_does_not_settle() -> None:
+    cluster = el.Cluster(el.Raft(3), initial_leader=1, seed=1)
+    cluster.cut(1, 2, both_ways=True)
+    assert not cluster.run_until_settled(2000)
+    assert cluster.now == 2000
+    cluster.heal()
+    assert not cluster.run_until_settled(max_events=5)
+    assert cluster.run_until_settled()
+    assert cluster.agreed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", EVERY_PROTOCOL)
+def test_a_final_measure_does_not_change_if_the_run_goes_on(name: str) -> None:
+    protocol = EVERY_PROTOCOL[name]
+    unit = protocol.facts["time_scale_ms"] or 100
+    faults = [
+        experiments.leader_crash(),
+        experiments.leader_crash(until="elected"),
+        experiments.leader_crash(restart_after_ms=unit / 2),
+        experiments.pause(),
+        experiments.partition(),
+        experiments.partition(lasting_ms=None),
+        experiments.schedule([((unit, 2 * unit), actions.isolate("follower"))], leader="any"),
+    ]
+    for experiment in [experiments.cold_start(), *(faults if name in FAIL_OVER else [])]:
+        result = sweep(protocol, experiment)
+        end_ms = result["elapsed_ms"].max() + 15 * unit
+        longer = sweep(protocol, experiment.replaced(until="horizon", horizon_ms=end_ms))
+        assert (result["violated"] == longer["violated"]).all(), experiment
+        for measure in [*STAGES[: 2 if experiment.until == "elected" else 4], *_core.trial_totals]:
+            values, is_bound = result._measured_values(measure, 0)
+            is_same = np.isclose(values, longer[measure], equal_nan=True)
+            assert (is_same if is_bound is None else is_same | is_bound).all(), (
+                experiment,
+                measure,
+            )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FAIL_OVER)
+def test_the_same_fault_gives_the_same_measures_however_it_is_written(name: str) -> None:
+    protocol = EVERY_PROTOCOL[name]
+    node = sweep(protocol, trials=1)["old_leader"][0]
+    at, span = 1.37 * protocol.facts["time_scale_ms"], 3 * protocol.facts["time_scale_ms"]
+    timed: dict[str, Any] = {"warm_up_ms": at, "after_heartbeats": 0, "at": 0, "leader": node}
+    back = at + span
+    forms = {
+        experiments.leader_crash(**timed): [[(at, actions.crash(node))]],
+        experiments.leader_crash(restart_after_ms=span, **timed): [
+            [(at, actions.crash("leader")), (back, actions.restart(node))],
+            [(at, actions.crash(node)), (at, actions.at(back, actions.restart(node)))],
+        ],
+        experiments.pause(lasting_ms=span, **timed): [
+            [(back, actions.resume(node)), (at, actions.pause(node))]
+        ],
+        experiments.partition(lasting_ms=span, leader_side=1, **timed): [
+            [(at, actions.isolate("leader")), (back, actions.heal())]
+        ],
+    }
+    for experiment, schedules in forms.items():
+        first = sweep(protocol, experiment, 3)
+        for schedule in schedules:
+            other = sweep(protocol, experiments.schedule(schedule, leader=node), 3)
+            for measure in set(first.measures) - {"event_count"}:
+                np.testing.assert_array_equal(
+                    first[measure], other[measure], f"{measure} of {schedule}"
+                )
