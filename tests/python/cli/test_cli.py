@@ -59,11 +59,9 @@ def test_run_prints_json_that_matches_the_python_api(protocol: str) -> None:
     cluster = el.Cluster(
         PROTOCOLS[protocol](4), actions=[actions.at(500, actions.crash("leader"))], seed=3
     )
-    cluster.run(until=500)
-    leader = cluster.run_until_leader(5_000, agreed=True)
-    assert isinstance(leader, el.types.Leader)
-    assert got["outcome"]["leader"] == leader.node
-    assert got["outcome"]["at_ms"] == leader.at_ms
+    assert cluster.run_until_settled()
+    assert got["outcome"]["leader"] == cluster.leader
+    assert got["outcome"]["at_ms"] == cluster.now
     assert got["outcome"]["agreed"] is True
     assert got["trace_hash"] == cluster.trace.hash
     assert got["events"] == cluster.event_count

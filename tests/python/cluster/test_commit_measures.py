@@ -128,6 +128,6 @@ def test_a_cluster_that_elects_nobody_is_down_for_the_whole_horizon(measure: str
     assert (figure.value, figure.at_least) == (1000, True)
 
 
-def test_waiting_for_a_commit_needs_a_start_after_time_0() -> None:
-    with pytest.raises(ValueError, match="measure_from=None"):
-        el.sweep(el.RaftLog(3), experiment=DEAD_DISK.replaced(measure_from=None), trials=3)
+def test_waiting_for_a_commit_begins_at_the_first_action() -> None:
+    default = DEAD_DISK.replaced(measure_from=None)
+    assert default.engine_form(el.RaftLog(3), {}) == DEAD_DISK.engine_form(el.RaftLog(3), {})

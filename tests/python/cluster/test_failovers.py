@@ -10,6 +10,7 @@ import pytest
 
 import electionlab as el
 from electionlab import actions, experiments
+from electionlab.sweeps.replay import start_trial
 
 FAULTS = {
     "crash": actions.crash("leader"),
@@ -108,12 +109,9 @@ def test_a_trial_without_a_leader_to_isolate_is_not_measured() -> None:
     assert result.cluster(0, result["measured"].argmin()).leader is None
 
 
-def test_a_schedule_says_if_its_trials_end_before_the_action_takes_effect() -> None:
+def test_a_schedule_waits_until_a_command_takes_effect() -> None:
     removal = [(100, actions.command("leader", "RemoveMember", member=1))]
-    hasty = experiments.schedule(removal, leader=1, measure_from=0, horizon_ms=1000)
-    with pytest.warns(UserWarning, match="until='horizon'"):
-        el.sweep(el.RaftLog(5), experiment=hasty, trials=3)
-    result = el.sweep(el.RaftLog(5), experiment=hasty.replaced(until="horizon"), trials=3)
+    result = el.sweep(el.RaftLog(5), experiment=experiments.schedule(removal, leader=1), trials=3)
     assert (result["agreed_ms"] > 0).all()
 
 
@@ -127,8 +125,9 @@ def test_agreement_waits_again_for_a_node_that_resumes_before_its_start() -> Non
 
 @pytest.mark.parametrize("fault", [experiments.partition, experiments.pause])
 def test_a_sweep_says_if_the_default_fault_is_too_short_for_the_protocol(fault: Any) -> None:
+    el.sweep(el.presets["kafka_kraft"].make(3), experiment=fault(), trials=5)
     with pytest.warns(UserWarning, match="lasting_ms"):
-        el.sweep(el.presets["kafka_kraft"].make(3), experiment=fault(), trials=5)
+        el.sweep(el.Raft(5, election_timeout_ms=(150, 151)), experiment=fault(), trials=5)
 
 
 @pytest.mark.parametrize(
@@ -151,25 +150,27 @@ def test_a_long_link_does_not_shorten_the_detection() -> None:
     assert times.mean() == pytest.approx(120 - 25 + 180, abs=3)
 
 
-def test_the_trials_take_turns_through_the_leaders_unless_one_is_named() -> None:
+def test_unequal_nodes_elect_their_leader_unless_one_is_named() -> None:
     def old_leaders(**settings: Any) -> str:
         raft = el.Raft(list("abcd"), witnesses=["b"])
-        return "".join(el.sweep(raft, trials=6, **settings)["old_leader"])
+        return "".join(sorted(set(el.sweep(raft, trials=100, **settings)["old_leader"])))
 
     far = far_from("a", "bcd")
-    assert old_leaders() == "aaaaaa"
-    assert old_leaders(faults=[actions.at(0, actions.set_disk("a", 5))]) == "acdacd"
-    assert old_leaders(network=far) == "acdacd"
-    assert old_leaders(network=far, experiment=experiments.leader_crash(leader="c")) == "cccccc"
+    assert old_leaders() == "a"
+    assert old_leaders(faults=[actions.at(0, actions.set_disk("a", 5))]) == "acd"
+    assert old_leaders(network=far) == "acd"
+    assert old_leaders(network=far, experiment=experiments.leader_crash(leader="c")) == "c"
 
 
-def test_a_partition_of_unequal_nodes_tries_every_minority() -> None:
-    split, far = experiments.partition(lasting_ms=None), far_from("a", "bcde")
-    result = el.sweep(el.Raft(list("abcde")), experiment=split, network=far, trials=20)
-    cuts = result.points[0].definition["experiment"]["moments"][0]["action"]
-    turns = {(old, *cut["groups"][0]) for old, cut in zip(result["old_leader"], cuts, strict=True)}
+def test_a_partition_tries_every_minority_with_the_elected_leader() -> None:
+    split, machines = experiments.partition(lasting_ms=None), {"a": el.Machine(processing_ms=1)}
+    result = el.sweep(el.Raft(list("abcde")), experiment=split, machines=machines, trials=150)
+    turns = set()
+    for trial, old in enumerate(result["old_leader"]):
+        cluster = start_trial(result.points[0], trial, record=False)
+        turns.add((old, *(node for node in "abcde" if not cluster.is_cut(old, node))))
     assert len(turns) == 20
-    assert all(old in side for old, *side in turns)
+    assert all(len(side) == 2 for _, *side in turns)
 
 
 @pytest.mark.slow

@@ -234,8 +234,8 @@ def test_the_default_wait_is_long_enough_for_a_slow_protocol() -> None:
     assert cluster.run_until_new_leader()
 
 
-@pytest.mark.parametrize(("longest_ms", "waits_ms"), [(300, 60_000), (50_000, 150_000)])
-def test_the_default_wait_is_a_minute_or_three_times_the_longest_option(
+@pytest.mark.parametrize(("longest_ms", "waits_ms"), [(300, 60_000), (50_000, 17 * 60_000)])
+def test_the_default_wait_is_ten_settling_times_in_whole_minutes(
     longest_ms: int, waits_ms: int
 ) -> None:
     cluster = el.Cluster(el.Raft(2, election_timeout_ms=(150, longest_ms)), seed=1)

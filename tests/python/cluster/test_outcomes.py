@@ -101,4 +101,4 @@ def test_a_failover_and_a_trial_have_the_same_names_and_values() -> None:
         assert getattr(cluster.failovers[0], name) == trials.column(name)[0]
     only_in_trials = {"from_ms", "old_leader", "committed_ms", "measured", "censored", "violated"}
     known = {*cluster.metrics, *vars(cluster.failovers[0]), "event_count"}
-    assert set(trials.measures) - known == only_in_trials
+    assert set(trials.measures) - known == {*only_in_trials, "lower_bounds"}

@@ -42,7 +42,8 @@ def smallest_quorums(cluster: el.Cluster) -> list[str]:
 
 
 def sides(protocol: Any, **parameters: Any) -> Any:
-    usual = el.experiments.partition().initial_leader(protocol, {}) or protocol.labels[0]
+    usual = el.experiments.partition().initial_leader(protocol, {})
+    usual = protocol.labels[0] if usual is None else usual
     experiment = el.experiments.partition(**{"leader": usual, "lasting_ms": None, **parameters})
     cluster = start_trial(make_points(Base(protocol, experiment), [{}], 0)[0], 0)
     far = [node for node in cluster.labels if cluster.is_cut(experiment.leader, node)]
@@ -243,7 +244,6 @@ def test_the_partition_experiment_splits_the_brain_of_three_voters(protocol: Any
         el.RaftLog(3, voters=[2, 3]),
         el.Raft(3, non_voters=[1]),
         el.Raft(3, witnesses=[1]),
-        el.Raft(3, priorities=[0, 1, 1]),
     ],
     ids=repr,
 )

@@ -135,10 +135,11 @@ def test_a_stage_that_a_censored_trial_reached_is_complete() -> None:
     assert cut().estimate("detection_ms", "mean", point=0).censored == 0
 
 
-def test_a_trial_of_fixed_length_censors_its_stages_but_not_its_totals() -> None:
+def test_a_trial_of_fixed_length_censors_its_stages_and_the_totals_that_still_grow() -> None:
     result = cut(until="horizon")
     assert warned(result, "agreed_ms", "median", says="horizon_ms", point=0).text() == "> 1,000"
-    assert result.estimate("no_leader_ms", "mean", point=0).censored == 0
+    assert warned(result, "no_leader_ms", "mean", says="horizon_ms", point=0).at_least
+    assert result.estimate("messages", "mean", point=0).censored == 0
 
 
 def test_an_undetected_crash_censors_only_the_detection_time() -> None:

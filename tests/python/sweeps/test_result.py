@@ -88,14 +88,14 @@ ISOLATION = [(100, el.actions.isolate("leader"))]
         (X.cold_start(until="elected"), "elected", "elected"),
         (X.leader_crash(until="committed"), "elected committed", "committed"),
         (X.partition(), "elected agreed split_brain", "agreed"),
-        (X.pause(), "elected agreed", "agreed"),
+        (X.pause(), "elected agreed split_brain", "agreed"),
         (X.schedule(ISOLATION, leader=1, measure_from=0), f"elected agreed {DOWNTIMES}", "agreed"),
         (X.schedule([(9, el.actions.crash(2))], leader=1, measure_from=0), DOWNTIMES, "no_leader"),
         (X.schedule([], leader=1, until="horizon", horizon_ms=500), DOWNTIMES, "no_leader"),
     ],
     ids=str,
 )
-@pytest.mark.filterwarnings("ignore:.*measured nothing")
+@pytest.mark.filterwarnings("ignore:.*lower bound")
 def test_the_default_measures_suit_the_experiment(experiment: Any, shown: str, main: str) -> None:
     result = el.sweep(el.RaftLog(3), experiment=experiment, trials=5, threads=1)
     medians = [name for name in result.to_frame().columns if name.endswith("_p50_ms")]
@@ -103,12 +103,11 @@ def test_the_default_measures_suit_the_experiment(experiment: Any, shown: str, m
     assert result._measure_or_main(None) == f"{main}_ms"
 
 
-def test_a_result_says_where_the_initial_leader_rotates(tmp_path: Path) -> None:
+def test_a_result_says_where_the_initial_leader_is_elected(tmp_path: Path) -> None:
     far = el.Network(links={("a", "b"): el.Link(one_way_delay_ms=20)})
     over = {"network": {"equal": el.Network(), "unequal": far}}
     el.sweep(el.Raft(["a", "b", "c"]), over, trials=3).to_parquet(path := tmp_path / "r.parquet")
     result = Sweep.read_parquet(path)
-    assert list(result[1]["old_leader"]) == ["a", "b", "c"]
     for describe in (repr, str, caption):
-        assert "a, b and c at 1 point" in describe(result)
-        assert "rotates" not in describe(result[0])
+        assert "elected in each trial at 1 point" in describe(result)
+        assert "in each trial" not in describe(result[0])

@@ -237,7 +237,7 @@ def test_bad_names_and_values_are_refused_before_anything_runs(
 
 
 def test_a_fixed_phase_needs_a_heartbeat_interval_if_the_protocol_has_none() -> None:
-    with pytest.raises(ValueError, match="heartbeat_interval_ms=None: highest has no such option"):
+    with pytest.raises(ValueError, match="heartbeat_interval_ms=None: highest declares none"):
         el.sweep(Highest(3), experiment=experiments.leader_crash(at=0.5))
     crash = experiments.leader_crash(at=0.5, heartbeat_interval_ms=100, horizon_ms=100)
     assert el.sweep(Highest(1), experiment=crash, trials=1)["from_ms"][0] == 150
