@@ -30,7 +30,8 @@ def test_a_follower_starts_an_election_at_once_or_the_protocol_says_why_not(name
     sent = cluster.metrics["messages"]["sent"]
     node = cluster.start_election("follower").node
     assert cluster.metrics["messages"]["sent"] > sent or cluster.nodes[node].leader != old
-    assert cluster.run_until_new_leader().node != old
+    assert cluster.run_until_new_leader()
+    assert cluster.leader != old
 
 
 @pytest.mark.parametrize("name", PROTOCOLS)
@@ -53,7 +54,8 @@ def test_a_leader_resigns_or_the_protocol_says_why_not(name: str) -> None:
 def test_a_script_chooses_the_first_candidate(protocol: Any) -> None:
     cluster = el.Cluster(protocol, seed=1)
     cluster.start_election(2)
-    assert cluster.run_until_leader().node == 2
+    assert cluster.run_until_leader()
+    assert cluster.leader == 2
 
 
 def test_raft_hands_over_to_a_reachable_node_that_may_lead() -> None:
@@ -61,7 +63,8 @@ def test_raft_hands_over_to_a_reachable_node_that_may_lead() -> None:
     cluster.crash(4)
     cluster.isolate(5)
     cluster.resign()
-    assert cluster.run_until_new_leader().node == 6
+    assert cluster.run_until_new_leader()
+    assert cluster.leader == 6
     cluster.isolate(6)
     with pytest.raises(ValueError, match="reaches no live node that may lead"):
         cluster.resign()
