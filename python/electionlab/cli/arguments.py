@@ -245,7 +245,7 @@ def _repeatable_option(metavar: str, text: str) -> Any:
 
 @dataclasses.dataclass(frozen=True)
 class Faults:
-    """The scheduled faults and commands that `run` and `compare` accept as options."""
+    """The scheduled faults and commands that `run` accepts as options."""
 
     crash: Annotated[
         list[str] | None,

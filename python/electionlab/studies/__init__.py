@@ -1,9 +1,8 @@
 """Ready-made experiments that measure protocols and failure detectors over many simulations.
 
 `electionlab.compare` runs protocols under the same `FAULTS`, and `comparable` gives them equally
-long timeouts. `requirements` tests what one protocol guarantees under those faults. `soak` injects
-random faults into long runs, `detector_curve` measures failure detectors, and `fig16` repeats
-Figure 16 of the Raft paper.
+long timeouts. `soak` injects random faults into long runs, `detector_curve` measures failure
+detectors, and `fig16` repeats Figure 16 of the Raft paper.
 """
 
 import lazy_loader

@@ -3,8 +3,6 @@
 from . import fig16 as fig16
 from .comparison.faults import FAULTS as FAULTS
 from .comparison.run import Comparison as Comparison
-from .comparison.selection import Requirements as Requirements
-from .comparison.selection import requirements as requirements
 from .comparison.settings import comparable as comparable
 from .detectors.curve import DetectorCurve as DetectorCurve
 from .detectors.curve import detector_curve as detector_curve

@@ -55,7 +55,6 @@ HELD: dict[str, Callable[[], Any]] = {
     "sweep with a workload": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),
     "eventual": lambda: el.checker.check_eventually(el.Raft(3), lambda state: True, bounds=FEW),
-    "requirements": lambda: el.studies.requirements(el.Raft(3), "crash", runs=1, seconds=1),
     "call error": lambda: caught(el.Raft),
     "check error": lambda: caught(lambda: el.check(el.Raft(3), boom, bounds=FEW)),
 }

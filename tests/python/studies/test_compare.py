@@ -14,12 +14,15 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab import cli, compare
-from electionlab.studies import FAULTS, Comparison, comparable, requirements
+from electionlab.studies import FAULTS, Comparison, comparable
 from electionlab.studies.comparison.costs import fitted_order, measure_election, orders_to_try
 from electionlab.studies.comparison.faults import FaultContext, cuts
 from electionlab.studies.comparison.run import FAMILIAR, share_text
 from electionlab.studies.comparison.runner import LARGE_SIZES, SIZES
+from electionlab.studies.comparison.selection import estimates_of, trial
 from electionlab.studies.comparison.settings import Subject, actors_of
+from electionlab.studies.comparison.terms import differences, read_subjects
+from electionlab.sweeps.run import for_each_seed
 
 
 @pytest.fixture(scope="module")
@@ -34,6 +37,26 @@ UNIQUE = [
     if cls.about["fails_over"] and cls.about["epochs"]
 ]
 T = 5000.0
+FEW: dict[str, Any] = {"runs": 1, "trials": 3, "hours": 1, "threads": 1}
+REQUIREMENTS = ["uniqueness", "liveness", "fault tolerance", "performance", "stability"]
+
+
+def subject_of(given: Any) -> Subject:
+    return read_subjects(given, None, None)[0]
+
+
+def under(name: str, fault: Any, runs: int) -> dict[str, float]:
+    """Measures a protocol under one of `FAULTS`, or under what a function returns for a seed."""
+    subject = subject_of(name)
+    actors = actors_of(subject.protocol)
+
+    def play(seed: int) -> dict[str, float]:
+        context = FaultContext(T, 60 * T, 5, actors, seed)
+        arguments = fault(seed) if callable(fault) else FAULTS[fault].during(context)
+        return trial(subject.protocol, arguments, subject.network, 60 * T, 1000, seed)
+
+    found = estimates_of(for_each_seed(play, runs, seed=1), 60 * T / 3.6e6, epochs=True)
+    return {measure: one.value for (_, measure), one in found.items()}
 
 
 # --- building blocks ------------------------------------------------------------------------------
@@ -84,10 +107,8 @@ def test_comparable_protocols_get_the_requested_timeouts() -> None:
         assert comparable(name, 5).nodes == 5
 
 
-def test_every_fault_of_the_requirements_study_takes_effect() -> None:
-    report = requirements(comparable("bully"), runs=5, seconds=50)
-    assert set(report.effects) == set(FAULTS)
-    assert all(count > 0 for count in report.effects.values())
+def test_every_fault_takes_effect() -> None:
+    assert all(under("bully", fault, 3)["leader_changes_per_h"] > 0 for fault in FAULTS)
     drift = FAULTS["drift"].during(FaultContext(300, 1000, 5, 5, 1))["machine"]
     cluster = el.Cluster(el.Bully(5), machine=drift, seed=1)
     cluster.run(until=1000)
@@ -114,38 +135,23 @@ def test_partitions_include_services_and_are_reproducible() -> None:
 @pytest.mark.parametrize("name", UNIQUE)
 def test_the_faults_that_test_uniqueness_really_cause_leader_changes(name: str) -> None:
     """A uniqueness claim means nothing unless the faults really cause leader changes."""
-    faults = ["partition", "late", "drift"]
-    frame = requirements(
-        comparable(name, 5, T), faults, runs=4, seconds=300, patience_s=1
-    ).to_frame()
-    changes = frame[frame.measure == "leader_changes_per_h"]
-    assert list(changes.fault) == faults
-    assert (changes.value > 0).all(), name
+    for fault in ("partition", "late", "drift"):
+        assert under(name, fault, 4)["leader_changes_per_h"] > 0, fault
 
 
 def test_drift_breaks_a_lease_and_late_messages_break_bully() -> None:
-    def both(name: str, fault: str) -> float:
-        found = requirements(comparable(name, 5, T), fault, runs=20, seconds=300, patience_s=1)
-        return float(found.to_frame().set_index("measure").value["runs_with_two_leaders_at_once"])
+    def late(seed: int) -> dict[str, Any]:
+        actions = FAULTS["late"].during(FaultContext(T, 60 * T, 5, 5, seed))["actions"]
+        cutting = ("partition", "heal")
+        return {"actions": [a for a in actions if a.get("do", {}).get("action") not in cutting]}
 
-    assert both("lease", "partition") == 0
-    assert both("lease", "drift") > 0.3
-    late = {
-        "late": lambda seed: {
-            "actions": [
-                a
-                for a in FAULTS["late"].during(FaultContext(T, 60 * T, 5, 5, seed))["actions"]
-                if a.get("do", {}).get("action") not in ("partition", "heal")
-            ]
-        }
-    }
-    found = requirements(comparable("bully", 5, T), late, runs=20, seconds=300, patience_s=1)
-    assert found.to_frame().set_index("measure").value["runs_with_two_leaders_at_once"] > 0.5
+    assert under("lease", "partition", 20)["runs_with_two_leaders_at_once"] == 0
+    assert under("lease", "drift", 20)["runs_with_two_leaders_at_once"] > 0.3
+    assert under("bully", late, 20)["runs_with_two_leaders_at_once"] > 0.5
 
 
 def test_a_pause_counts_the_instants_at_which_the_old_leader_still_acts() -> None:
-    found = requirements(comparable("raft", 5, T), "pause", runs=10, seconds=300, patience_s=60)
-    value = found.to_frame().set_index("measure").value
+    value = under("raft", "pause", 10)
     assert value["time_with_two_leaders"] == 0
     assert value["two_leaders_at_once_per_h"] > 0
     assert value["runs_with_two_leaders_at_once"] > 0.5
@@ -156,10 +162,7 @@ def test_kubernetes_with_the_comparisons_timeouts_is_stable_despite_late_message
         tail = el.delays.hyperexponential(3, 2 * T, 0.03, min_ms=5)
         return {"network": el.Network(one_way_delay_ms=tail)}
 
-    found = requirements(
-        comparable("kubernetes_lease"), {"late": late}, runs=20, seconds=300, patience_s=1
-    )
-    value = found.to_frame().set_index("measure").value
+    value = under("kubernetes_lease", late, 20)
     assert value["time_with_two_leaders"] == 0
     assert value["leader_changes_per_h"] < 10
 
@@ -188,7 +191,7 @@ def test_kubernetes_with_the_comparisons_timeouts_is_stable_despite_late_message
 )
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_failover_message_counts_match_the_closed_forms(name: str, cost: Any, nodes: int) -> None:
-    subject = Subject(name, None, T)
+    subject = subject_of(name)
     found = [measure_election(subject, nodes, 200 * T, seed).messages for seed in range(1, 16)]
     assert np.median(found) == cost(nodes), found
     assert min(found) == cost(nodes), found
@@ -225,7 +228,7 @@ def test_ring_orders_are_permutations(n: int) -> None:
 
 def test_ring_protocols_that_assume_fifo_links_are_compared_on_fifo_links() -> None:
     for name, fifo in (("peterson", True), ("franklin", True), ("chang_roberts", None)):
-        assert Subject(name, None, T).network.fifo is fifo
+        assert subject_of(name).network.fifo is fifo
 
 
 def test_paxos_with_one_proposer_has_its_closed_form() -> None:
@@ -234,7 +237,6 @@ def test_paxos_with_one_proposer_has_its_closed_form() -> None:
         assert paxos.measurement("paxos", "one_proposer_messages", nodes=n).value == 5 * (n - 1)
     assert paxos.other_orders["paxos"].order == "n"
     assert paxos.orders["paxos"].order in ("n^2", "n^3")
-    assert "with one proposer 20, 5 n" in paxos.table().loc["paxos", "special case"]
 
 
 # --- elections that happen once -------------------------------------------------------------------
@@ -260,7 +262,6 @@ def test_protocols_that_elect_only_once_are_compared_under_every_fault(rings: Co
     for fault in ("late", "pause", "drift"):
         assert value("le_lann", fault, "runs_that_end_with_agreement") == 1
     assert value("paxos", "partition", "runs_that_end_with_two_leaders") == 0
-    assert "elects once" not in " ".join(rings.table().loc["le_lann", list(FAULTS)])
     assert re.match(r"one leader [\d.]+ % \[", rings.verdict("le_lann", "pause"))
 
 
@@ -281,61 +282,88 @@ def test_viewstamped_has_no_primary_when_too_many_nodes_lost_their_state() -> No
     assert stuck > 0
 
 
-# --- requirements ---------------------------------------------------------------------------------
+# --- equal terms ----------------------------------------------------------------------------------
 
 
-def test_the_requirements_report_shows_more_split_brain_in_bully_than_in_raft() -> None:
-    frames = {
-        cls.name: requirements(comparable(cls.name), "partition", runs=20)
-        .to_frame()
-        .set_index("measure")
-        for cls in (el.Raft, el.Bully)
-    }
-    raft, bully = frames["raft"], frames["bully"]
-    assert raft.value["runs_with_two_leaders_in_one_epoch"] == 0
-    assert math.isnan(bully.value["runs_with_two_leaders_in_one_epoch"])
-    assert bully.value["time_with_two_leaders"] > raft.value["time_with_two_leaders"]
-    for frame in frames.values():
-        assert frame.value["runs_that_agree_again"] == 1
-        known = frame.dropna(subset=["low"])
-        assert (known.low <= known.value).all()
-        assert (known.value <= known.high).all()
-        assert (frame.trials[frame.value.notna()] == 20).all()
+@pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
+def test_a_name_a_class_and_an_object_run_with_the_same_options(name: str) -> None:
+    cls = el.protocols.PROTOCOLS[name]
+    by_name, by_class, by_object = (subject_of(each).make(5, 7) for each in (name, cls, cls(5)))
+    assert by_name == by_class == by_object
 
 
-def test_the_requirements_report_does_not_depend_on_the_number_of_threads() -> None:
-    def frame(threads: int) -> pd.DataFrame:
-        return requirements(el.Ring(4), "crash", runs=8, seconds=5, threads=threads).to_frame()
-
-    pd.testing.assert_frame_equal(frame(1), frame(3))
+def test_the_whole_catalogue_is_on_equal_terms() -> None:
+    built_in = [cls for cls in el.protocols.PROTOCOLS.values() if not cls.library]
+    assert differences(read_subjects(built_in, None, None)) == {}
 
 
-def test_the_requirements_report_accepts_custom_faults() -> None:
-    lossy = {
-        "lossy": {"network": el.Network(loss_probability=1.0)},
-        "seeded": lambda seed: {"network": el.Network(loss_probability=0.1 * (seed == 1))},
-    }
-    report = requirements(el.Raft(3), lossy, runs=3, seconds=2, patience_s=2)
-    frame = report.to_frame()[report.to_frame().fault == "lossy"].set_index("measure")
-    assert frame.trials["recovery_ms"] == frame.censored["recovery_ms"] == 3
-    assert frame.value["runs_that_agree_again"] == 0
-    assert frame.value["time_led"] == 0
-    assert (frame.value["recovery_ms"], frame.at_least["recovery_ms"]) == (2000, True)
-    assert "lossy" in str(report)
-    assert "> 2000 [0, inf] (3 of 3 unfinished)" in str(report)
+def test_a_renamed_copy_gets_the_times_of_its_original() -> None:
+    copy = type("MyBully", (el.Bully,), {"name": "my_bully"})
+    assert subject_of(copy).options == subject_of("bully").options
 
 
-def test_network_and_machine_apply_unless_the_fault_overrides_them() -> None:
-    def sent(**arguments: Any) -> float:
-        found = requirements(el.Raft(3), runs=2, seconds=5, **arguments)
-        return float(found.to_frame().set_index("measure").value["messages_per_s"])
+def test_pre_vote_is_about_as_fast_as_plain_raft() -> None:
+    found = compare([el.Raft(5, pre_vote=True), "raft"], **FEW)
+    first, second = (found.measurement(n, "downtime_ms_p50").value for n in found.protocols)
+    assert first == pytest.approx(second, rel=0.3)
+    assert str(found).splitlines()[0].split() == " ".join(REQUIREMENTS).split()
 
-    lossy = el.Network(loss_probability=1.0)
-    assert sent(faults=[], plan={}, network=lossy) != sent(faults=[], plan={})
-    slow = el.Machine(write_delay_ms=200)
-    assert sent(faults="drift", machine=slow) != sent(faults="drift")
-    with pytest.raises(ValueError, match="one or more, or give a plan"):
-        requirements(el.Raft(3), [])
+
+def test_the_others_follow_a_protocol_with_its_own_size_and_timeout() -> None:
+    raft = el.Raft(3, election_timeout_ms=(150, 300))
+    bully, kept = subjects = read_subjects(["bully", raft], None, None)
+    assert (bully.protocol, kept.protocol) == (comparable("bully", 3, 150), raft)
+    assert differences(subjects) == {}
+
+
+@pytest.mark.parametrize("name", el.presets)
+def test_a_preset_keeps_its_times_unless_a_timeout_is_given(name: str) -> None:
+    made = el.presets[name].make(5)
+    assert all(subject_of(each).protocol == made for each in (name, el.presets[name], made))
+    subjects = read_subjects([made, "bully"], 3, 7000)
+    assert [(each.protocol.nodes, each.timeout_ms) for each in subjects] == [(3, 7000)] * 2
+
+
+def test_every_remaining_difference_is_found() -> None:
+    def found(*protocols: Any) -> list[str]:
+        return list(differences(read_subjects(protocols, None, None)))
+
+    assert found("etcd", "kubernetes") == ["timeouts"]
+    assert found("etcd", "raft") == ["heartbeats"]
+    assert found(el.ChangRoberts(["b", "a", "c"]), "franklin") == ["ring orders"]
+    assert found(LowestLeads, "bully") == ["timeouts"]
+    facts = {"time_scale_ms": 600, "heartbeat_interval_ms": 200}
+    declared = type("Declared", (LowestLeads,), facts)
+    assert found(declared, "bully") == []
+    assert found(declared, "raft") == ["timeouts"]
+
+
+def test_differences_stand_in_a_warning_above_the_table_and_in_the_charts() -> None:
+    import matplotlib.pyplot as plt
+
+    with pytest.warns(el.types.UsageWarning) as caught:
+        found = compare([comparable("bully", 3, T), comparable("bully", 4, 10 * T)], **FEW)
+    assert list(found.differences) == ["timeouts", "cluster sizes"]
+    assert [str(each.message) for each in caught] == list(found.differences.values())
+    for text in (str(found), found._repr_html_()):
+        assert text.index("50000") < text.index("uniqueness")
+    for ax in found.plot():
+        assert "timeouts" in ax.get_title(loc="left")
+        assert len(ax.get_yticklabels()) == 2
+    plt.close("all")
+
+
+def test_a_chosen_value_counts_as_success() -> None:
+    found = compare(el.Paxos(3, values=[7, 8, 9]), **FEW)
+    (name,) = found.protocols
+    assert found.measurement(name, "first_ms_p50").censored == 0
+    for ending in ("one_leader", "agreement"):
+        assert found.measurement(name, f"runs_that_end_with_{ending}", "crash").value == 1
+
+
+def test_a_comparison_does_not_depend_on_the_number_of_threads() -> None:
+    one, several = (compare(el.Ring(3), **FEW | {"runs": 3, "threads": n}) for n in (1, 3))
+    pd.testing.assert_frame_equal(one.to_frame(), several.to_frame())
 
 
 class LowestLeads(el.UserProtocol):
@@ -370,46 +398,18 @@ class LowestLeads(el.UserProtocol):
 
 @pytest.mark.slow
 def test_user_protocols_are_reported_and_compared() -> None:
-    mine = LowestLeads(3)
-    report = requirements(
-        mine, ["crash", "partition"], runs=2, seconds=30, patience_s=5, timeout_ms=500, threads=2
-    )
-    value = report.to_frame().set_index(["fault", "measure"]).value
-    assert value["partition", "time_with_two_leaders"] > 0
-    fast = el.Raft(3, election_timeout_ms=(300, 600), heartbeat_interval_ms=100)
-    found = compare([mine, fast], timeout_ms=500, runs=2, trials=3, hours=1)
-    assert found.protocols == ("lowestleads", repr(fast))
-    assert found.nodes == 3
+    with pytest.warns(el.types.UsageWarning, match="timeouts differ"):
+        found = compare([LowestLeads(3), el.Raft(3)], runs=2, trials=3, hours=1)
+    mine, raft = found.protocols
+    assert (mine, raft) == ("LowestLeads(nodes=3)", "Raft(nodes=3)")
+    assert (found.nodes, found.timeout_ms) == (3, 500)
+    assert found.measurement(mine, "time_with_two_leaders", "partition").value > 0
     # Pings go on as before: an election costs nothing.
-    assert found.measurement("lowestleads", "failover_messages").value == 0
-    assert found.measurement(repr(fast), "failover_messages").value == 6
+    assert found.measurement(mine, "failover_messages").value == 0
+    assert found.measurement(raft, "failover_messages").value == 6
     assert len(found.table()) == 2
-    assert found.orders["lowestleads"].order == ""
+    assert found.orders[mine].order == ""
     found.plot()
-    assert compare(el.Raft(5), runs=1, trials=2, hours=1).protocols == ("Raft(nodes=5)",)
-    assert compare("raft", runs=1, trials=2, hours=1).protocols == ("raft",)
-
-
-@pytest.mark.parametrize(
-    ("arguments", "said"),
-    [
-        ({"protocol": "raft"}, "protocol='raft': must be a protocol"),
-        ({"faults": "fire"}, "faults='fire': must be one of crash, late"),
-        ({"faults": 3}, "faults=3: must be names"),
-        ({"faults": {"mine": 3}}, r"faults\['mine'\]=3: must be a dict"),
-        ({"faults": "late", "plan": 3}, r"faults\['plan'\]=3: must be a dict"),
-        ({"runs": 0}, "runs=0: must be a whole number"),
-        ({"seconds": 0}, "seconds=0: must be a number above 0"),
-        ({"seconds": math.nan}, "seconds=nan: must be a number above 0"),
-        ({"patience_s": math.inf}, "patience_s=inf: must be"),
-        ({"timeout_ms": True}, "timeout_ms=True: must be"),
-        ({"seed": -1}, "seed=-1: must be"),
-        ({"threads": 1.5}, "threads=1.5: must be"),
-    ],
-)
-def test_bad_requirements_arguments_are_refused(arguments: dict[str, Any], said: str) -> None:
-    with pytest.raises(ValueError, match=said):
-        requirements(**{"protocol": el.Raft(3), **arguments})
 
 
 # --- the table ------------------------------------------------------------------------------------
@@ -432,7 +432,22 @@ def test_the_table_has_every_measurement_with_seed_runs_and_interval(three: Comp
     assert (known.low[known.measure != "failover_messages"] >= 0).all()
     table = three.table()
     assert list(table.index) == ["raft", "bully", "le_lann"]
-    assert set(FAULTS) < set(table.columns)
+    assert list(table.columns) == REQUIREMENTS
+
+
+def test_the_table_shows_the_measures_that_its_notes_name(three: Comparison) -> None:
+    def value(measure: str, fault: str = "") -> float:
+        return three.measurement("bully", measure, fault).value
+
+    shown = re.findall(r"[\d.]+", " ".join(three.table().loc["bully"]))
+    exact = [
+        100 * max(value("time_with_two_leaders", fault) for fault in FAULTS),
+        100 * min(value("runs_that_agree_again", fault) for fault in FAULTS),
+        100 * value("time_in_agreement", "crash"),
+        *map(value, ("downtime_ms_p50", "downtime_ms_p95", "failover_messages")),
+        value("leader_changes_per_h", "hour"),
+    ]
+    assert list(map(float, shown)) == pytest.approx(exact, rel=5e-3)
 
 
 def test_costs_agree_with_the_closed_forms(three: Comparison) -> None:
@@ -509,7 +524,7 @@ def test_a_comparison_accepts_another_cluster_size() -> None:
     assert seven.measurement("raft", "downtime_ms_p50").nodes == 7
     assert seven.measurement("raft", "time_with_two_leaders", "partition").nodes == 7
     assert seven.measurement("le_lann", "first_messages").value == 49
-    assert seven.table().loc["le_lann", "messages per election"] == "49"
+    assert "49 msgs" in seven.table().loc["le_lann", "performance"]
     assert list(seven.familiar().index) == ["raft"]
 
 
@@ -535,13 +550,17 @@ def test_the_plot_shows_every_protocol(three: Comparison) -> None:
 
 @pytest.fixture(scope="module")
 def stuck() -> Comparison:
-    """A Raft that works, a Bully that never notices a crash, and a Raft that never starts."""
-    protocols = [
-        el.Raft(3, election_timeout_ms=(3000, 6000), heartbeat_interval_ms=1000),
-        el.Bully(3, leader_timeout_ms=1e6, heartbeat_interval_ms=1e4),
-        el.Raft(3, election_timeout_ms=(1e5, 2e5), heartbeat_interval_ms=1e4),
-    ]
-    return compare(protocols, timeout_ms=400, runs=2, trials=7, hours=1)
+    """A Raft that works, a Bully that waits too long, and a protocol that never starts."""
+
+    class Idle(el.UserProtocol):
+        fails_over, time_scale_ms = True, 400
+
+        def view(self, ctx: Any) -> Any:
+            return "follower", None, 0
+
+    waiting = el.Bully(3, leader_timeout_ms=400, answer_timeout_ms=1e6, coordinator_timeout_ms=3e6)
+    with pytest.warns(el.types.UsageWarning):
+        return compare([comparable("raft", 3), waiting, Idle], runs=2, trials=7, hours=1)
 
 
 def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> None:
@@ -551,10 +570,8 @@ def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> 
     assert (downtime.value, downtime.at_least, downtime.censored) == (200 * 400, True, 7)
     assert stuck.measurement(unstarted, "first_ms_p50").text("ms") == "> 80,000 ms"
     for name in (deaf, unstarted):
-        row = stuck.table().loc[name]
-        for column in ("messages per election", "detection ms", "election ms", "downtime ms"):
-            assert all(part.startswith("> ") for part in row[column].split(" / ")), column
-        assert "7 of 7 failovers" in row["unfinished runs"]
+        assert stuck.table().loc[name, "performance"].count("> ") == 3
+    assert str(stuck).count("7 of 7 failovers") == 2
 
 
 def test_a_lower_bound_never_wins_a_ranking(stuck: Comparison) -> None:
@@ -578,7 +595,7 @@ def test_a_measure_that_does_not_apply_is_not_censored(three: Comparison) -> Non
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [
-        ({"protocols": [el.Raft(3), "raft"], "nodes": 5}, "must have 5 nodes"),
+        ({"protocols": [el.Raft(2)]}, "nodes=2: must be"),
         ({"protocols": ["raft", "raft"]}, "protocols='raft': must be given once"),
         ({"protocols": 3}, "protocols=3: must be a list"),
         ({"protocols": []}, "must be a list of names"),
@@ -608,78 +625,12 @@ def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
     few = ["compare", "raft", "chang_roberts", "--runs", "3", "--trials", "5", "--hours", "1", "-q"]
     csv, picture = tmp_path / "figures.csv", tmp_path / "picture.png"
     printed = run(*few, "--csv", str(csv), "--plot", str(picture))
-    heading = printed.splitlines()[0]
-    for part in ("n = 5", "5000 ms", "5 elections", "3 runs", "1 h", "seed 1", "95 % confidence"):
-        assert part in heading
-    assert "\nraft\n" in printed
-    assert "elects once" not in printed
-    assert re.search(r"^  messages per election: +14$", printed, re.M)
-    # Five elections are too few to give the median an interval.
-    assert re.search(r"^  downtime ms: +\d+ \[0, \d+\] / \d+ \[0, inf\] / \d+ \[", printed, re.M)
-    assert re.search(r"^  leader's load: +50 % \[", printed, re.M)
-    lines = [line for line in printed.splitlines() if line.startswith("  ")]
-    assert all(re.match(r"  \S.*?: +\S", line) for line in lines)
-    assert re.search(r"^  median downtime, ms: +\d+ \[0, inf\]$", printed, re.M)
+    assert printed == f"{compare(few[1:3], runs=3, trials=5, hours=1)}\n"
     assert len(pd.read_csv(csv)) > 100
     assert picture.stat().st_size > 10_000
     document = json.loads(run(*few, "--json"))
     assert document["seed"] == 1
     assert {f["protocol"] for f in document["figures"]} == {"raft", "chang_roberts"}
-
-
-def test_the_compare_command_prints_the_requirements_report() -> None:
-    printed = run(
-        "compare",
-        "--requirements",
-        "bully",
-        "-n",
-        "3",
-        "--fault",
-        "pause",
-        "--runs",
-        "4",
-        "--seconds",
-        "5",
-    )
-    assert "Bully(nodes=3), 4 runs each, from seed 1" in printed
-    for requirement in (
-        "uniqueness",
-        "liveness",
-        "fault tolerance",
-        "performance",
-        "stability",
-        "agreement",
-        "fairness",
-    ):
-        assert requirement in printed
-    document = json.loads(
-        run(
-            "compare",
-            "--requirements",
-            "raft",
-            "-n",
-            "3",
-            "--fault",
-            "crash",
-            "--runs",
-            "2",
-            "--json",
-        )
-    )
-    assert document["effects"]["crash"] > 0
-
-
-def test_the_requirements_report_uses_faults_given_on_the_command_line() -> None:
-    plan = ["compare", "--requirements", "raft", "-n", "3", "--runs", "3", "--seconds", "20"]
-    printed = json.loads(run(*plan, "--loss", "0.1", "--crash", "leader@5s:5s", "--json"))
-    assert set(printed["effects"]) == {"plan"}
-    assert printed["effects"]["plan"] >= 3
-    printed = json.loads(run(*plan, "--partition", "1/2,3@1s", "--fault", "pause", "--json"))
-    assert set(printed["effects"]) == {"plan", "pause"}
-    assert json.loads(run(*plan, "--write-delay", "3ms", "--json"))["effects"].keys() == set(FAULTS)
-    late = CliRunner().invoke(cli.app, [*plan, "--heal", "30s"])
-    assert late.exit_code == 2
-    assert "--seconds 20: must not end before" in late.output
 
 
 @pytest.mark.parametrize(
@@ -703,7 +654,8 @@ def test_the_recovery_time_counts_unfinished_runs_as_the_slowest(patience_ms: in
         finished = cluster.run_until_leader(patience_ms, agreed=True)
         times.append(cluster.now - 1000 if finished else math.inf)
     median = sorted(times)[20]
-    report = requirements(raft, {"crash": crash}, runs=41, seconds=1, patience_s=patience_ms / 1000)
-    (found,) = (one for one in report.measurements if one.measure == "recovery_ms")
+    network = subject_of(raft).network
+    runs = for_each_seed(lambda s: trial(raft, crash, network, 1000, patience_ms, s), 41, seed=1)
+    found = estimates_of(runs, 1, epochs=True)["liveness", "recovery_ms"]
     assert (found.trials, found.censored) == (41, times.count(math.inf))
     assert (found.value, found.at_least) == (min(median, patience_ms), median == math.inf)

@@ -86,10 +86,7 @@ CALLS: dict[str, Callable[[Any], Any]] = {
     "tail": lambda n: str(el.sweeps.tail(el.Raft(3), above_ms=n, particles=100, threads=1)),
     "formula": lambda n: formulas.split_vote_probability(nodes=5, waiting=4, latency=n // 200),
     "comparable": lambda n: el.studies.comparable("raft", timeout_ms=n).options,
-    "compare": lambda n: el.compare(el.ChangRoberts(3), timeout_ms=n, runs=1, trials=1).heading,
-    "requirements": lambda n: str(
-        el.studies.requirements(el.Raft(3), "crash", runs=1, seconds=n // 100, timeout_ms=n)
-    ),
+    "compare": lambda n: el.compare(el.ChangRoberts(3), timeout_ms=n, runs=1, trials=1).timeout_ms,
     "detectors": lambda n: str(
         el.studies.detector_curve({"fixed": [n]}, trials=2, observe_ms=n, warm_up_ms=n)
     ),

@@ -25,7 +25,6 @@ LONG: dict[str, Any] = {
     "check_eventually": lambda **how: el.checker.check_eventually(
         el.Raft(3), lambda state: False, bounds=el.checker.Bounds(states=20_000), **how
     ),
-    "requirements": lambda **how: el.studies.requirements(el.Raft(5), runs=20, threads=1, **how),
     "compare": lambda **how: el.compare("bully", runs=5, trials=20, hours=1, threads=1, **how),
 }
 

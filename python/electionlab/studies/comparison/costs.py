@@ -12,7 +12,7 @@ import numpy as np
 
 from electionlab._util.labels import Label
 from electionlab.cluster.cluster import Cluster
-from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject
+from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject, original_of
 
 
 @dataclasses.dataclass(frozen=True)
@@ -65,13 +65,21 @@ class Failover:
     censored: frozenset[str] = frozenset({"messages", "detection_ms", "election_ms", "downtime_ms"})
 
 
+def agrees_within(cluster: Cluster, within_ms: float) -> bool:
+    """Runs until the nodes agree on a leader or on a value, and returns whether they did."""
+    if cluster.run_until_leader(within_ms, agreed=True):
+        return True
+    found = cluster.diagnosis
+    return found.state == "decided" and not found.cause
+
+
 def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int) -> Election:
     """Measures a cold start, then an idle period without faults, and then a failover."""
     fails_over = subject.about["fails_over"]
     cluster = Cluster(
         subject.make(nodes, seed), network=subject.network, seed=seed, record=fails_over
     )
-    agreed = cluster.run_until_leader(patience_ms, agreed=True)
+    agreed = agrees_within(cluster, patience_ms)
     first: dict[str, Any] = {
         "first_ms": cluster.now if agreed else patience_ms,
         "first_messages": cluster.metrics["messages"]["sent"],
@@ -95,7 +103,7 @@ def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int
         return Election(**first)
     cluster.run_for(_crash_delay_ms(subject, seed))
     failover = _crash_leader(cluster, patience_ms, agreed=True)
-    if subject.label in UNPOLLED:
+    if original_of(subject.protocol) in UNPOLLED:
         unpolled = _unpolled_failover(subject, nodes, patience_ms, seed)
         censored = failover.censored | (unpolled.censored & {"messages"})
         failover = dataclasses.replace(failover, messages=unpolled.messages, censored=censored)
@@ -112,7 +120,7 @@ def _unpolled_failover(subject: Subject, nodes: int, patience_ms: float, seed: i
     It ends at the election instead of at agreement, because without polling some nodes never learn
     who the new leader is.
     """
-    protocol = subject.make(nodes, seed, **UNPOLLED[subject.label])
+    protocol = subject.make(nodes, seed, **UNPOLLED[original_of(subject.protocol)])
     cluster = Cluster(protocol, network=subject.network, seed=seed)
     if not cluster.run_until_leader(patience_ms):
         return Failover()
@@ -208,7 +216,7 @@ def first_messages(
     """
     protocol = subject.make(nodes, seed, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
-    agreed = cluster.run_until_leader(patience_ms, agreed=True)
+    agreed = agrees_within(cluster, patience_ms)
     return {"sent": cluster.metrics["messages"]["sent"], "sent_censored": not agreed}
 
 

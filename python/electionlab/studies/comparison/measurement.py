@@ -34,7 +34,8 @@ class Measurement(Estimate):
 
     Attributes:
         protocol: The name of the protocol.
-        requirement: What it is about: "uniqueness", "liveness", "speed", "cost", ...
+        requirement: What it is about: "uniqueness", "liveness", "fault tolerance", "performance",
+            "stability" or "fairness".
         measure: The name of the measure, including its unit.
         fault: The name of the fault, or "" for none.
         nodes: The cluster size.

@@ -6,21 +6,26 @@ its number of runs and a 95 % confidence interval.
 
 from __future__ import annotations
 
+import html
 import itertools
 import math
+import warnings
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeAlias
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import count_progress
-from electionlab._util.validation import real_number, whole_number
+from electionlab._util.text import aligned, counted, listed, wrapped
+from electionlab._util.validation import UsageWarning, no_such, user_stacklevel, whole_number
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.protocols.catalog import PROTOCOLS, Protocol
+from electionlab.protocols.catalog import Protocol
+from electionlab.protocols.presets import Preset
 from electionlab.studies.comparison.faults import FAULTS
 from electionlab.studies.comparison.measurement import Measurement, frame_of
-from electionlab.studies.comparison.runner import PAUSES, STEPS, Plan, ProtocolBenchmark
-from electionlab.studies.comparison.settings import NODES, TIMEOUT_MS, Subject, comparable
+from electionlab.studies.comparison.runner import STEPS, Plan, ProtocolBenchmark
+from electionlab.studies.comparison.settings import timeout_of
+from electionlab.studies.comparison.terms import by_value, differences, read_subjects
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -37,19 +42,54 @@ FAMILIAR: dict[str, tuple[str, str, str]] = {
     "zk_recipe": ("medium", "strong", "fast"),
 }
 
+Given: TypeAlias = str | Preset | Protocol | UserProtocol | type[Protocol] | type[UserProtocol]
+
+# The columns of the table, each with what its cells hold and with its definition.
+_REQUIREMENTS = {
+    "uniqueness": (
+        "two leaders",
+        f"share of the time with two leaders, under the worst of {', '.join(FAULTS)}",
+    ),
+    "liveness": (
+        "runs that recover",
+        "share of the runs in which all nodes agree after the faults, under the worst of them",
+    ),
+    "fault tolerance": (
+        "time agreed",
+        "share of the time in which all live nodes follow one leader, while random nodes crash",
+    ),
+    "performance": (
+        "p50 / p95, cost",
+        "time from a leader's crash until all agree (median / 95th percentile), and mean messages",
+    ),
+    "stability": (
+        "changes",
+        "leader changes per hour of rare crashes, pauses, partitions and losses",
+    ),
+}
+_ONCE = (
+    "* elects, or chooses a value, only once. Uniqueness is the share of the runs that end with "
+    "two winners, fault tolerance the share that agree despite a crash, and performance is that "
+    "of the cold start."
+)
+
 
 @explained
 class Comparison:
     """The result of `compare`, which holds the measurements of several protocols.
+
+    ``print`` shows one table of the five requirements of an election.
 
     Attributes:
         measurements: All measurements.
         orders: For each protocol, how the messages per election grow with the cluster size.
         other_orders: How the message count grows in a protocol's special case. For a ring, that
             case is the worst order of ids that was tried. For Paxos, it is a single proposer.
-        abouts: The catalogue entry of each protocol.
-        nodes: The cluster size, except in measurements that vary it.
-        timeout_ms: Silence after which a leader was suspected.
+        settings: For each protocol, the protocol object with the times with which it ran.
+        differences: A text for each respect in which the protocols were not on equal terms. The
+            keys are "timeouts", "heartbeats", "cluster sizes" and "ring orders".
+        nodes: The cluster size, or the largest if they differ.
+        timeout_ms: The silence after which a leader was suspected, or the longest if they differ.
         seed: The seed of the first run of each measurement.
         runs: The number of runs per fault.
         trials: Failovers, or elections, measured at `nodes` members.
@@ -62,7 +102,9 @@ class Comparison:
         self.other_orders = {
             each.subject.label: each.other_growth for each in found if each.other_growth
         }
-        self.abouts = {each.subject.label: each.subject.about for each in found}
+        self.settings = {each.subject.label: each.subject.protocol for each in found}
+        self.differences = differences([each.subject for each in found])
+        self._abouts = {each.subject.label: each.subject.about for each in found}
         self.nodes = plan.nodes
         self.timeout_ms = plan.timeout_ms
         self.seed = plan.seed
@@ -89,12 +131,14 @@ class Comparison:
             protocol: The name of the protocol.
             measure: The name of the measure. `to_frame` lists them all.
             fault: The name of the fault, or "" for none.
-            nodes: The cluster size. By default, that of the comparison.
+            nodes: The cluster size. By default, that with which the protocol was compared.
 
         Raises:
             ValueError: There is no such measurement.
         """
-        nodes = self.nodes if nodes is None else nodes
+        if protocol not in self.settings:
+            raise no_such("protocol", protocol, self.settings)
+        nodes = self.settings[protocol].nodes if nodes is None else nodes
         found = self._by_key.get((protocol, measure, fault, nodes))
         if found is None:
             raise ValueError(
@@ -104,7 +148,7 @@ class Comparison:
 
     def fails_over(self, protocol: str) -> bool:
         """Returns whether the protocol replaces a crashed leader."""
-        return bool(self.abouts[protocol]["fails_over"])
+        return bool(self._abouts[protocol]["fails_over"])
 
     def verdict(self, protocol: str, fault: str) -> str:
         """Describes in words how often the fault led to two leaders or prevented agreement.
@@ -134,7 +178,7 @@ class Comparison:
                 else f", in the same epoch in {_percent_text(epoch)} of the runs"
             )
         stale = self._by_key.get(
-            (protocol, "stale_writes_per_1000_fencing_none", fault, self.nodes)
+            (protocol, "stale_writes_per_1000_fencing_none", fault, self.settings[protocol].nodes)
         )
         if stale is not None and stale.value > 0:
             words += "; stale writes"
@@ -143,10 +187,11 @@ class Comparison:
         return words
 
     def _ending_text(self, protocol: str, fault: str) -> str:
+        one = f"one {self.settings[protocol].facts['success']}"
         shares = {
             words: self.measurement(protocol, f"runs_that_end_with_{what}", fault)
             for what, words in (
-                ("one_leader", "one leader"),
+                ("one_leader", one),
                 ("no_leader", "none"),
                 ("two_leaders", "two"),
                 ("agreement", "all agree"),
@@ -155,74 +200,85 @@ class Comparison:
         return ", ".join(
             f"{words} {_percent_text(share)}"
             for words, share in shares.items()
-            if share.value > 0 or words in ("one leader", "all agree")
+            if share.value > 0 or words in (one, "all agree")
         )
 
     def table(self) -> pd.DataFrame:
-        """Returns one row per protocol, with rounded values and 95 % intervals in brackets.
+        """Returns the printed table, with one row per protocol and one column per requirement.
 
-        A value after ">" is a lower bound, because runs did not finish. Use `to_frame` for the
-        exact values.
+        The cells are texts. A value after ">" is a lower bound, because runs did not finish.
+        `to_frame` has the exact values and their intervals.
         """
         require("pandas")
         import pandas as pd
 
-        rows = []
+        rows = [[name, *self._cells(name)] for name in self.protocols]
+        return pd.DataFrame(rows, columns=["protocol", *_REQUIREMENTS]).set_index("protocol")
+
+    def _cells(self, name: str) -> list[str]:
+        def worst(measure: str, ideal: float) -> Measurement:
+            found = (self.measurement(name, measure, fault) for fault in FAULTS)
+            return max(found, key=lambda one: abs(one.value - ideal))
+
+        def worst_text(measure: str, ideal: float) -> str:
+            one = worst(measure, ideal)
+            return f"{share_text(one.value)} %" + ("" if one.value == ideal else f" ({one.fault})")
+
+        def number(measure: str, fault: str = "") -> str:
+            one = self.measurement(name, measure, fault)
+            return one.sign + _three_digits(one.value)
+
+        def under_crashes(measure: str) -> str:
+            return f"{share_text(self.measurement(name, measure, 'crash').value)} %"
+
+        def performance(time: str, cost: str) -> str:
+            return f"{number(f'{time}_p50')} / {number(f'{time}_p95')} ms, {number(cost)} msgs"
+
+        if not self.fails_over(name):
+            return [
+                worst_text("runs_that_end_with_two_leaders", 0) + " *",
+                worst_text("runs_that_end_with_agreement", 1),
+                under_crashes("runs_that_end_with_agreement") + " *",
+                performance("first_ms", "first_messages") + " *",
+                "-",
+            ]
+        uniqueness = worst_text("time_with_two_leaders", 0)
+        if worst("time_with_two_leaders", 0).value == 0:
+            if (ever := worst("runs_with_two_leaders_at_once", 0)).value > 0:
+                uniqueness = f"instants ({ever.fault})"
+            elif worst("leader_changes_per_h", 0).value == 0:
+                uniqueness = "not tested"
+        return [
+            uniqueness,
+            worst_text("runs_that_agree_again", 1),
+            under_crashes("time_in_agreement"),
+            performance("downtime_ms", "failover_messages"),
+            number("leader_changes_per_h", "hour") + " /h",
+        ]
+
+    def _notes(self) -> list[str]:
+        """Returns the paragraphs below the table."""
+        notes = [f"{name}: {meaning}" for name, (_, meaning) in _REQUIREMENTS.items()]
+        if not all(map(self.fails_over, self.protocols)):
+            notes.append(_ONCE)
         for name in self.protocols:
-            row: dict[str, str] = {"protocol": name}
-            for fault in FAULTS:
-                row[fault] = self.verdict(name, fault)
-            fails_over = self.fails_over(name)
-            cost = self.measurement(name, "failover_messages" if fails_over else "first_messages")
-            row["messages per election"] = _measurement_text(cost)
-            row["growth"] = str(self.orders[name])
-            row["special case"] = self._special_case_text(name)
-            row["closed form"] = self.abouts[name]["cost"]
-            for title, key in (
-                ("detection ms", "detection_ms"),
-                ("election ms", "election_ms" if fails_over else "first_ms"),
-                ("downtime ms", "downtime_ms"),
-            ):
-                spread = [self.measurement(name, f"{key}_{q}") for q in ("p05", "p50", "p95")]
-                row[title] = (
-                    ""
-                    if math.isnan(spread[1].value)
-                    else " / ".join(map(_measurement_text, spread))
-                )
-            for fencing in ("none", "token"):
-                stale = [
-                    f"{fault} {_measurement_text(figure)}"
-                    for fault in PAUSES
-                    if (figure := self._stale_writes(name, fencing, fault)) is not None
-                ]
-                row[f"stale writes per 1000, fencing {fencing}"] = ", ".join(stale)
-            load = self.measurement(name, "leader_share")
-            row["leader's load"] = "" if math.isnan(load.value) else _percent_text(load)
-            row["idle messages/s"] = _measurement_text(
-                self.measurement(name, "quiet_messages_per_s")
-            )
-            row["unexplained changes/h"] = ""
-            if fails_over:
-                row["unexplained changes/h"] = _measurement_text(
-                    self.measurement(name, "unexplained_changes_per_h", "hour")
-                )
-            row["unfinished runs"] = self._unfinished_text(name)
-            rows.append(row)
-        return pd.DataFrame(rows).set_index("protocol")
+            if unfinished := self._unfinished_text(name):
+                notes.append(f'{name}: {unfinished} did not finish; ">" marks a lower bound.')
+        return [*notes, self.heading]
 
-    def _stale_writes(self, protocol: str, fencing: str, fault: str) -> Measurement | None:
-        measure = f"stale_writes_per_1000_fencing_{fencing}"
-        return self._by_key.get((protocol, measure, fault, self.nodes))
+    def _warnings(self) -> list[str]:
+        return [f"Not on equal terms. {text}" for text in self.differences.values()]
 
-    def _special_case_text(self, protocol: str) -> str:
-        for measure, words in (
-            ("worst_order_messages", "in the worst order tried"),
-            ("one_proposer_messages", "with one proposer"),
-        ):
-            found = self._by_key.get((protocol, measure, "", self.nodes))
-            if found is not None:
-                return f"{words} {_measurement_text(found)}, {self.other_orders[protocol]}"
-        return ""
+    def __str__(self) -> str:
+        rows = [["", *_REQUIREMENTS], ["", *(unit for unit, _ in _REQUIREMENTS.values())]]
+        rows += [[name, *self._cells(name)] for name in self.protocols]
+        above, below = (
+            "\n".join(line for text in texts for line in wrapped(text, 104, indent="  "))
+            for texts in (self._warnings(), self._notes())
+        )
+        return "\n\n".join(filter(None, (above, aligned(rows), below)))
+
+    __repr__ = __str__
 
     def _unfinished_text(self, protocol: str) -> str:
         """Returns a text that says how many elections and failovers timed out.
@@ -277,12 +333,17 @@ class Comparison:
 
     @property
     def heading(self) -> str:
-        """A one-line description of the comparison's settings."""
-        return (
-            f"n = {self.nodes}, a silent leader is suspected after {self.timeout_ms:g} ms; "
-            f"{self.trials} elections, {self.runs} runs per fault, {self.hours} h of mixed faults; "
-            f"from seed {self.seed}; [95 % confidence]"
+        """A description of the comparison's settings."""
+        timeouts = {n: timeout_of(p) for n, p in self.settings.items() if self.fails_over(n)}
+        return (f"Timeouts in ms: {by_value(timeouts)}. " if timeouts else "") + (
+            f"{self._sizes_text}, {counted(self.trials, 'election')}, "
+            f"{counted(self.runs, 'run')} per fault and {self.hours} h of rare faults, from seed "
+            f"{self.seed}. to_frame() and --csv give all measures, with 95 % confidence intervals."
         )
+
+    @property
+    def _sizes_text(self) -> str:
+        return f"{listed(sorted({each.nodes for each in self.settings.values()}), 'or')} nodes"
 
     def plot(
         self, ax: Sequence[Axes] | None = None, *, size: Size | None = None
@@ -294,7 +355,9 @@ class Comparison:
 
     @or_plain_text
     def _repr_html_(self) -> str:
-        return str(self.table().to_html())
+        above = "".join(f"<p><b>{html.escape(text)}</b></p>" for text in self._warnings())
+        below = "<br>".join(map(html.escape, self._notes()))
+        return f"{above}{self.table().to_html()}<p>{below}</p>"
 
 
 def _measurement_text(one: Measurement) -> str:
@@ -330,53 +393,12 @@ def share_text(share: float) -> str:
     return f"{100 * share:.3g}" if share < 0.999 else f"{100 * share:.4g}"
 
 
-def _read_subjects(
-    protocols: Any, nodes: int | None, timeout_ms: float
-) -> tuple[list[Subject], int]:
-    """Validates the protocols to compare, and returns them with the cluster size."""
-    if protocols is None:
-        protocols = list(PROTOCOLS)
-    elif isinstance(protocols, (str, Protocol, UserProtocol)):
-        protocols = [protocols]
-    try:
-        chosen = list(protocols)
-    except TypeError:
-        chosen = []
-    if not chosen:
-        raise ValueError(
-            f"protocols={protocols!r}: must be a list of names, or of protocols such as "
-            "electionlab.Raft(nodes=5)"
-        )
-    given = [p.nodes for p in chosen if isinstance(p, (Protocol, UserProtocol))]
-    nodes = whole_number("nodes", given[0] if nodes is None and given else nodes or NODES, 3, 64)
-    subjects = []
-    for each in chosen:
-        if isinstance(each, (Protocol, UserProtocol)):
-            if each.nodes != nodes:
-                raise ValueError(f"protocols={each!r}: must have {nodes} nodes, like the others")
-            label = each.name if isinstance(each, UserProtocol) else repr(each)
-            subjects.append(Subject(label, each, timeout_ms))
-        else:
-            # Call `comparable` only because it raises an error for an invalid name or cluster size.
-            comparable(each, nodes, timeout_ms)
-            subjects.append(Subject(each, None, timeout_ms))
-    labels = [subject.label for subject in subjects]
-    for label in labels:
-        if labels.count(label) > 1:
-            raise ValueError(f"protocols={label!r}: must be given once")
-    return subjects, nodes
-
-
 @explained
 def compare(
-    protocols: str
-    | Protocol
-    | UserProtocol
-    | Sequence[str | Protocol | UserProtocol]
-    | None = None,
+    protocols: Given | Sequence[Given] | None = None,
     *,
     nodes: int | None = None,
-    timeout_ms: float = TIMEOUT_MS,
+    timeout_ms: float | None = None,
     runs: int = 100,
     trials: int = 200,
     hours: int = 10,
@@ -384,14 +406,16 @@ def compare(
     threads: int = 0,
     progress: bool | None = None,
 ) -> Comparison:
-    """Measures the trade-offs of protocols under the same network and comparable timeouts.
+    """Measures how well protocols meet the five requirements of an election, on equal terms.
 
     Args:
-        protocols: Names or protocol objects. Names get comparable timeouts, and objects are used
-            unchanged. By default, the whole catalogue.
-        nodes: The cluster size, 3 to 64. By default, that of the given objects, or 5.
-        timeout_ms: How long a leader may be silent before it is suspected (see `comparable`). The
-            faults are scaled to it.
+        protocols: Protocol objects, classes, presets, or the names of protocols or presets. By
+            default, the whole catalogue.
+        nodes: The cluster size of all protocols, 3 to 64. By default, objects keep their sizes,
+            and the others get that of the first object, or 5.
+        timeout_ms: How long a leader may be silent before it is suspected. By default, presets and
+            other protocols with times of their own keep them, and the rest get the timeout of the
+            first of those, or 5000 ms. A protocol in Python is never changed.
         runs: The number of runs per fault.
         trials: The number of elections at size ``nodes``. Other sizes get a fifth as many.
         hours: The number of one-hour runs that measure stability.
@@ -404,19 +428,25 @@ def compare(
 
     Raises:
         ValueError: An argument is out of range, or a protocol unknown.
+
+    Warns:
+        UsageWarning: The protocols differ in timeouts, heartbeats, sizes or ring orders. The
+            printed result and its charts say so too.
     """
-    timeout_ms = real_number("timeout_ms", timeout_ms, above=0)
-    subjects, nodes = _read_subjects(protocols, nodes, timeout_ms)
+    subjects = read_subjects(protocols, nodes, timeout_ms)
     runs = whole_number("runs", runs, 1, 10**6)
     trials = whole_number("trials", trials, 1, 10**6)
     hours = whole_number("hours", hours, 1, 10**4)
     seed = whole_number("seed", seed, 0, 2**62)
     threads = whole_number("threads", threads, 0, 1024)
+    for text in differences(subjects).values():
+        warnings.warn(text, UsageWarning, stacklevel=user_stacklevel())
+    timed = [subject for subject in subjects if subject.about["fails_over"]]
     steps = itertools.count(1)
     with count_progress(progress, "step") as on_progress:
         plan = Plan(
-            nodes,
-            timeout_ms,
+            max(subject.protocol.nodes for subject in subjects),
+            max(subject.timeout_ms for subject in timed or subjects),
             runs,
             trials,
             hours,

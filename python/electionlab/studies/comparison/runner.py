@@ -9,8 +9,7 @@ from typing import Any
 
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Resource
-from electionlab.model.user_protocol import UserProtocol
-from electionlab.protocols.catalog import WITH_WORKLOAD
+from electionlab.protocols.catalog import WITH_WORKLOAD, Protocol
 from electionlab.studies.comparison.costs import (
     Growth,
     first_messages,
@@ -72,7 +71,10 @@ class ProtocolBenchmark:
     """
 
     def __init__(self, subject: Subject, plan: Plan) -> None:
-        self.subject, self._plan = subject, plan
+        # Faults that are much shorter than a protocol's timeout would test nothing, so they follow
+        # it. Only the mixed faults are the same for all, because leader changes count per hour.
+        own = dataclasses.replace(plan, nodes=subject.protocol.nodes, timeout_ms=subject.timeout_ms)
+        self.subject, self._plan = subject, own
         self.found: list[Measurement] = []
         fails_over = subject.about["fails_over"]
         self._measure_elections()
@@ -81,11 +83,16 @@ class ProtocolBenchmark:
         if fails_over:
             for fault in FAULTS:
                 self._measure_under_fault(
-                    fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs
+                    fault, FAULTS[fault].during, 60 * own.timeout_ms, plan.runs
                 )
-            if subject.name in WITH_WORKLOAD and not isinstance(subject.given, UserProtocol):
+            if isinstance(subject.protocol, Protocol) and subject.protocol.name in WITH_WORKLOAD:
                 self._measure_fencing()
-            self._measure_under_fault("hour", hour, _HOUR_MS, plan.hours)
+            self._measure_under_fault(
+                "hour",
+                lambda given: hour(dataclasses.replace(given, timeout_ms=plan.timeout_ms)),
+                _HOUR_MS,
+                plan.hours,
+            )
         else:
             self._measure_endings()
 
@@ -116,9 +123,9 @@ class ProtocolBenchmark:
         return fitted_order([one.nodes for one in points], costs)
 
     def _sizes(self) -> list[int]:
-        if self.subject.given is not None:
+        if not self.subject.is_resizable:
             return [self._plan.nodes]
-        large = LARGE_SIZES if "initiators" in self.subject.option_names else ()
+        large = LARGE_SIZES if "initiators" in self.subject.options else ()
         return sorted({*SIZES, *large, self._plan.nodes})
 
     def _measure_elections(self) -> None:
@@ -132,14 +139,16 @@ class ProtocolBenchmark:
                 self._plan.trials if n == self._plan.nodes else trials,
             )
             figures = {
-                ("cost", "first_messages"): estimate_column(found, "first_messages", "mean"),
-                ("cost", "failover_messages"): estimate_column(found, "messages", "mean"),
-                ("cost", "leader_share"): bounded_mean(found["leader_share"], 1),
-                ("cost", "quiet_messages_per_s"): estimate_column(found, "quiet_per_s", "mean"),
+                ("performance", "first_messages"): estimate_column(found, "first_messages", "mean"),
+                ("performance", "failover_messages"): estimate_column(found, "messages", "mean"),
+                ("performance", "leader_share"): bounded_mean(found["leader_share"], 1),
+                ("performance", "quiet_messages_per_s"): estimate_column(
+                    found, "quiet_per_s", "mean"
+                ),
             }
             for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
                 for key in ("first_ms", "detection_ms", "election_ms", "downtime_ms"):
-                    figures["speed", f"{key}_{label}"] = estimate_column(found, key, level)
+                    figures["performance", f"{key}_{label}"] = estimate_column(found, key, level)
             self._record(figures, n=n)
         self._plan.step()
 
@@ -149,7 +158,7 @@ class ProtocolBenchmark:
         The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
         """
         shuffled, patience_ms = self.subject.depends_on_order, self._plan.patience_ms
-        if not shuffled and self.subject.label != "paxos":
+        if not self.subject.is_resizable or not (shuffled or "proposers" in self.subject.options):
             return None
         measure = "worst_order_messages" if shuffled else "one_proposer_messages"
         for n in self._sizes():
@@ -170,7 +179,7 @@ class ProtocolBenchmark:
             costs = [estimate_column(found, "sent", "mean") for found in tried]
             # An order whose elections did not finish may be worse than all others.
             worst = max(costs, key=lambda cost: (cost.at_least, cost.value))
-            self._record({("cost", measure): worst}, n=n)
+            self._record({("performance", measure): worst}, n=n)
         return self._fit_growth(measure)
 
     def _fault_contexts(self, end_ms: float) -> Callable[[int], FaultContext]:
@@ -251,4 +260,4 @@ class ProtocolBenchmark:
                     plan.runs,
                 )
                 measure = f"stale_writes_per_1000_fencing_{fencing}"
-                self._record({("fencing", measure): bounded_mean(found["stale"], 1000)}, fault)
+                self._record({("uniqueness", measure): bounded_mean(found["stale"], 1000)}, fault)

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import math
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.validation import real_number
+from electionlab._util.validation import is_real, real_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Network
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol, own_policy
 
 #: The range of one-way message delays in every comparison, in ms.
 DELAY_MS = (5.0, 10.0)
@@ -26,7 +27,7 @@ NODES = 5
 
 # For each protocol, a function from a timeout `t` in ms to the protocol's options. With these
 # options, a leader sends a heartbeat about every t/3 ms and is suspected after about t ms of
-# silence. Protocols that are not listed keep their defaults.
+# silence. The protocols that elect only once have no such timeout.
 _COMPARABLE_OPTIONS: dict[str, Callable[[float], dict[str, Any]]] = {
     "raft": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "bully": lambda t: {"leader_timeout_ms": t, "heartbeat_interval_ms": t / 3},
@@ -36,7 +37,7 @@ _COMPARABLE_OPTIONS: dict[str, Callable[[float], dict[str, Any]]] = {
     "multi_paxos": lambda t: {"failure_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "raft_log": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "viewstamped": lambda t: {"primary_timeout_ms": t, "heartbeat_interval_ms": t / 3},
-    "zab": lambda t: {"tick_time_ms": t / 5, "sync_limit": 5},
+    "zab": lambda t: {"tick_time_ms": t / 5},
     "lease": lambda t: {
         "lease_ttl_ms": t,
         "renew_interval_ms": t / 3,
@@ -66,7 +67,8 @@ _COMPARABLE_OPTIONS: dict[str, Callable[[float], dict[str, Any]]] = {
     },
     "zk_lock": lambda t: {"session_timeout_ms": t, "tick_ms": t / 20},
     "heartbeat_election": lambda t: {"timeout_ms": t, "heartbeat_interval_ms": t / 3},
-    "swim": lambda t: {"period_ms": t / 3, "suspicion_timeout_ms": t},
+    # A suspicion begins only after a probe has failed, which takes one period.
+    "swim": lambda t: {"period_ms": t / 3, "suspicion_timeout_ms": 2 * t / 3},
     "omega": lambda t: {"timeout_ms": t, "heartbeat_interval_ms": t / 3},
 }
 
@@ -75,9 +77,6 @@ _COMPARABLE_OPTIONS: dict[str, Callable[[float], dict[str, Any]]] = {
 # comparison uses them when it counts the messages of a failover. Otherwise a poll that was sent
 # before the failover could find the new leader, and the count would be too low.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"poll_interval_ms": 0.0}}
-# These ring algorithms run on FIFO links, because their papers assume that messages arrive in
-# order.
-_FIFO_PROTOCOLS = ("le_lann", "franklin", "peterson")
 
 
 @explained
@@ -97,63 +96,137 @@ def comparable(
         ValueError: There is no such protocol, or the number is out of range.
     """
     t = real_number("timeout_ms", timeout_ms, above=0)
-    timeouts = _COMPARABLE_OPTIONS[name](t) if name in _COMPARABLE_OPTIONS else {}
-    return make_protocol(name, nodes, timeouts | options)
+    protocol = make_protocol(name, nodes)
+    return protocol.replace(**times_for(protocol, t) | options)
+
+
+def original_of(protocol: Protocol | UserProtocol) -> str:
+    """Returns the name of a listed protocol whose options this one has too, or else "".
+
+    A renamed or extended copy of a built-in protocol thus gets the settings of its original.
+    """
+    own = protocol.options if isinstance(protocol, Protocol) else {}
+    for name in _COMPARABLE_OPTIONS:
+        if all(option["name"] in own for option in PROTOCOLS[name].about["options"]):
+            return name
+    return ""
+
+
+def own_times(protocol: Protocol) -> dict[str, Any]:
+    """Returns the times that the user or a preset has set."""
+    return {name: time for name, time in protocol._given_options().items() if name.endswith("_ms")}
+
+
+def times_for(protocol: Protocol, timeout_ms: float) -> dict[str, Any]:
+    """Returns the options that give a protocol this timeout, or none if that is not possible.
+
+    The times that were set keep their proportion to the timeout.
+    """
+    old_ms = timeout_of(protocol).shortest_ms
+    if not protocol.about["fails_over"] or not old_ms:
+        return {}
+    if original := original_of(protocol):
+        usual, own = _COMPARABLE_OPTIONS[original](timeout_ms), own_times(protocol)
+    else:
+        usual, own = {}, {name: t for name, t in protocol.options.items() if name.endswith("_ms")}
+
+    def scaled(time: Any) -> Any:
+        if isinstance(time, list):
+            return [scaled(end) for end in time]
+        return time * timeout_ms / old_ms if is_real(time) else time
+
+    return usual | {name: scaled(time) for name, time in own.items()}
+
+
+class Timeout(NamedTuple):
+    """How long a leader may be silent before it is suspected. An unknown end is None."""
+
+    shortest_ms: float | None
+    longest_ms: float | None
+
+    def __str__(self) -> str:
+        if self.longest_ms is None:
+            return "unknown"
+        if self.shortest_ms is None:
+            return f"up to {self.longest_ms:g}"
+        return "-".join(dict.fromkeys(f"{end:g}" for end in self))
+
+
+def timeout_of(protocol: Protocol | UserProtocol) -> Timeout:
+    """Returns the declared time scale, with the start of the range of timeouts that ends there."""
+    longest = protocol.facts["time_scale_ms"]
+    if isinstance(protocol, UserProtocol) or own_policy(protocol):
+        return Timeout(None, longest)
+    times = [time for name, time in protocol.options.items() if name.endswith("_ms")]
+    if any(isinstance(time, dict) for time in times):  # a distribution
+        return Timeout(None, longest)
+    starts = (time[0] for time in times if isinstance(time, list) and time[1:] == [longest])
+    return Timeout(longest if longest in times[:1] else next(starts, longest), longest)
+
+
+def about_of(protocol: Protocol | UserProtocol) -> dict[str, Any]:
+    """Returns the catalogue entry, or the keys of one that a protocol in Python declares."""
+    if isinstance(protocol, Protocol):
+        return protocol.about
+    fails_over = bool(protocol.timers) if protocol.fails_over is None else protocol.fails_over
+    return {
+        "epochs": protocol.epochs,
+        "fails_over": fails_over and protocol.facts["success"] == "leader",
+    }
 
 
 @dataclasses.dataclass(frozen=True)
 class Subject:
-    """A protocol to compare, given as a built-in protocol's name or as a protocol object.
+    """A protocol to compare.
 
     Attributes:
         label: Its unique name in the comparison.
-        given: The caller's protocol object, or None to build the catalogue's protocol ``label``.
-        timeout_ms: The timeout for a protocol from the catalogue; see `comparable`.
+        protocol: The protocol with the size and the times with which it runs.
+        timeout_ms: The time scale of its faults and waits.
+        is_resizable: Whether its cost is also measured at other cluster sizes.
     """
 
     label: str
-    given: Protocol | UserProtocol | None
+    protocol: Protocol | UserProtocol
     timeout_ms: float
+    is_resizable: bool = False
 
-    @property
+    @functools.cached_property
     def about(self) -> dict[str, Any]:
-        """The protocol's metadata, such as its options and whether it replaces a crashed leader."""
-        if isinstance(self.given, UserProtocol):
-            return {"epochs": self.given.epochs, "fails_over": True, "cost": "", "options": []}
-        return (PROTOCOLS[self.label] if self.given is None else self.given).about
+        """The protocol's metadata, such as whether it replaces a crashed leader."""
+        return about_of(self.protocol)
 
     @property
-    def name(self) -> str:
-        """The protocol's name."""
-        return self.label if self.given is None else self.given.name
+    def options(self) -> dict[str, Any]:
+        """The options of a protocol in C++."""
+        return self.protocol.options if isinstance(self.protocol, Protocol) else {}
+
+    @functools.cached_property
+    def depends_on_order(self) -> bool:
+        """Whether it elects once by comparing ids on a ring, whose order then decides the cost."""
+        if "shuffle" not in self.options or self.about["fails_over"]:
+            return False
+        return bool(self.protocol.facts["usual_leader"] == "highest")
+
+    @property
+    def has_fixed_order(self) -> bool:
+        """Whether the user has chosen one order for a ring that would otherwise be shuffled."""
+        shuffle = self.options.get("shuffle", True)
+        return shuffle is not True and bool(shuffle or self.options.get("order"))
 
     def make(self, nodes: int, seed: int, **options: Any) -> Protocol | UserProtocol:
         """Builds the protocol for one run. For a ring, ``seed`` decides the order of the nodes."""
-        if self.given is not None:
-            return self.given
-        if self.depends_on_order and "order" not in options:
+        if self.depends_on_order and "order" not in options and not self.has_fixed_order:
             # Add 1 to the seed, because a shuffle seed of 0 means no shuffling.
             options["shuffle"] = seed + 1
-        return comparable(self.label, nodes, self.timeout_ms, **options)
-
-    @property
-    def depends_on_order(self) -> bool:
-        """Whether it elects once by comparing ids on a ring, whose order then decides the cost."""
-        if "shuffle" not in self.option_names or self.about["fails_over"]:
-            return False
-        return bool(PROTOCOLS[self.name](NODES).facts["usual_leader"] == "highest")
-
-    @property
-    def option_names(self) -> set[str]:
-        """The option names that `make` accepts. Empty if the caller supplied a protocol object."""
-        return set() if self.given else {option["name"] for option in self.about["options"]}
+        if nodes != self.protocol.nodes:
+            options["nodes"] = nodes
+        return self.protocol.replace(**options) if options else self.protocol
 
     @property
     def network(self) -> Network:
         """The network settings for all runs of this protocol."""
-        return Network(
-            one_way_delay_ms=DELAY_MS, fifo=True if self.name in _FIFO_PROTOCOLS else None
-        )
+        return Network(one_way_delay_ms=DELAY_MS, fifo=self.about.get("needs_fifo") or None)
 
 
 def labels_of(protocol: Protocol | UserProtocol) -> Sequence[Label]:

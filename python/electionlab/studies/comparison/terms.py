@@ -1,0 +1,179 @@
+"""Puts the protocols of a comparison on equal terms, and finds the differences that remain."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from electionlab._util.text import listed
+from electionlab._util.validation import no_such, real_number, whole_number
+from electionlab.cluster.cluster import Cluster
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, own_policy
+from electionlab.protocols.presets import Preset, presets
+from electionlab.studies.comparison.settings import (
+    NODES,
+    TIMEOUT_MS,
+    Subject,
+    about_of,
+    comparable,
+    original_of,
+    own_times,
+    timeout_of,
+    times_for,
+)
+
+_MAX_LABEL_LENGTH = 48
+
+
+def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -> list[Subject]:
+    """Validates the arguments of `compare`, and gives each protocol its size and its times."""
+    protocols = list(PROTOCOLS) if protocols is None else protocols
+    is_list = isinstance(protocols, Iterable) and not isinstance(protocols, str)
+    given = list(protocols) if is_list else [protocols]
+    if not given:
+        raise _not_protocols(protocols)
+    sizes = [each.nodes for each in given if isinstance(each, (Protocol, UserProtocol))]
+    sizes = [whole_number("nodes", size, 3, 64) for size in (sizes if nodes is None else [nodes])]
+    size = sizes[0] if sizes else NODES
+    built = [_build(each, size) for each in given]
+    if timeout_ms is None:
+        common_ms = next((_scale_ms(p) for _, p in built if _has_own_times(p)), TIMEOUT_MS)
+    else:
+        common_ms = real_number("timeout_ms", timeout_ms, above=0)
+    subjects: list[Subject] = []
+    for position, (name, original) in enumerate(built):
+        if (name, original) in built[:position]:
+            raise ValueError(f"protocols={name or original!r}: must be given once")
+        protocol = original
+        if nodes is not None and protocol.nodes != size:
+            protocol = protocol.replace(nodes=size)
+        if timeout_ms is not None and _has_own_times(protocol):
+            protocol = _with_timeout(protocol, common_ms)
+        label = name or repr(protocol)
+        if len(label) > _MAX_LABEL_LENGTH or label in (each.label for each in subjects):
+            label = f"{protocol.name} #{position + 1}"
+        if not _has_own_times(protocol):
+            protocol = _with_timeout(protocol, common_ms)
+        scale_ms = _scale_ms(protocol) if about_of(protocol)["fails_over"] else common_ms
+        if isinstance(protocol, Protocol):
+            protocol = protocol.numbered()  # the order of the labels becomes a ring's `order`
+        subjects.append(Subject(label, protocol, scale_ms, is_resizable=bool(name)))
+    return subjects
+
+
+def _not_protocols(given: Any) -> ValueError:
+    return ValueError(
+        f"protocols={given!r}: must be a list of names, classes, presets, or protocols such as "
+        "electionlab.Raft(nodes=5)"
+    )
+
+
+def _build(given: Any, nodes: int) -> tuple[str, Protocol | UserProtocol]:
+    """Returns a protocol, with its name if that says everything about it."""
+    if isinstance(given, str):
+        known: dict[str, Any] = {**presets, **PROTOCOLS}
+        if given not in known:
+            raise no_such("protocol", given, known)
+        given = known[given]
+    if isinstance(given, Preset):
+        return next((name for name in presets if presets[name] is given), ""), given.make(nodes)
+    if isinstance(given, type) and issubclass(given, (Protocol, UserProtocol)):
+        return given.name if issubclass(given, Protocol) else "", given(nodes)
+    if not isinstance(given, (Protocol, UserProtocol)):
+        raise _not_protocols(given)
+    return "", given
+
+
+def _has_own_times(protocol: Protocol | UserProtocol) -> bool:
+    return about_of(protocol)["fails_over"] and bool(
+        isinstance(protocol, UserProtocol) or own_times(protocol) or own_policy(protocol)
+    )
+
+
+def _scale_ms(protocol: Protocol | UserProtocol) -> float:
+    """Returns a protocol's timeout, or the longest timer of a new cluster if it declares none."""
+    shortest_ms, longest_ms = timeout_of(protocol)
+    if longest_ms:
+        return shortest_ms or longest_ms
+    cluster = Cluster(protocol, seed=0, record=False)
+    cluster.run(until=0)
+    timers = [event.at_ms for event in cluster.pending if event.kind == "timer"]
+    return float(max(timers, default=TIMEOUT_MS))
+
+
+def _with_timeout(protocol: Protocol | UserProtocol, timeout_ms: float) -> Protocol | UserProtocol:
+    if isinstance(protocol, UserProtocol):
+        return protocol
+    try:
+        return protocol.replace(**times_for(protocol, timeout_ms))
+    except ValueError as error:
+        raise ValueError(
+            f"timeout_ms={timeout_ms:g}: must suit {protocol!r}, but {error}"
+        ) from None
+
+
+def differences(subjects: Sequence[Subject]) -> dict[str, str]:
+    """Returns a text for each respect in which the protocols are not on equal terms."""
+    found = {}
+    timed = {each.label: each.protocol for each in subjects if each.about["fails_over"]}
+    timeouts = {label: timeout_of(protocol) for label, protocol in timed.items()}
+    ends = [timeout.shortest_ms for timeout in timeouts.values()]
+    remedy = "Pass timeout_ms (--timeout) to give all the same."
+    if None in ends:
+        ends = [timeout.longest_ms for timeout in timeouts.values()]
+        remedy = (
+            "compare cannot rescale Python code or a distribution, and knows the timeout of a "
+            "UserProtocol only from its time_scale_ms."
+        )
+    beats = {label: protocol.facts["heartbeat_interval_ms"] for label, protocol in timed.items()}
+    if _differ(ends):
+        found["timeouts"] = (
+            f"The timeouts differ, in ms: {by_value(timeouts)}. The timeout decides most of the "
+            f"downtime. {remedy}"
+        )
+    elif _differ(list(beats.values())) and any(
+        _differ([beats[each.label], _usual_heartbeat_ms(each)])
+        for each in subjects
+        if each.label in timed
+    ):
+        shown = {label: f"{ms:.5g}" if ms else "unknown" for label, ms in beats.items()}
+        found["heartbeats"] = f"The heartbeat intervals differ, in ms: {by_value(shown)}."
+    sizes = {each.label: each.protocol.nodes for each in subjects}
+    if _differ(list(sizes.values())):
+        found["cluster sizes"] = (
+            f"The cluster sizes differ: {by_value(sizes)}. Pass nodes to give all the same."
+        )
+    rings = [each for each in subjects if each.depends_on_order]
+    fixed = [each.label for each in rings if each.has_fixed_order]
+    if 0 < len(fixed) < len(rings):
+        found["ring orders"] = (
+            f"The order of the ring is fixed for {listed(fixed)}, but random for the others."
+        )
+    return found
+
+
+def _usual_heartbeat_ms(subject: Subject) -> float:
+    """Some products fix the ratio of heartbeat to timeout, so that it is part of the protocol."""
+    if not (original := original_of(subject.protocol)):
+        return subject.timeout_ms / 3
+    return float(comparable(original, timeout_ms=subject.timeout_ms).facts["heartbeat_interval_ms"])
+
+
+def _differ(values: Sequence[float | None]) -> bool:
+    """Whether the values differ by more than rounding. An unknown value differs from all others."""
+    return any(
+        not math.isclose(values[0] or math.nan, other or math.nan, rel_tol=0.01)
+        for other in values[1:]
+    )
+
+
+def by_value(values: Mapping[str, object]) -> str:
+    """Returns a text such as "5 for raft and bully; 3 for ring", or "5" if all have that."""
+    labels: dict[str, list[str]] = {}
+    for label, value in values.items():
+        labels.setdefault(str(value), []).append(label)
+    if len(labels) == 1:
+        return next(iter(labels))
+    return "; ".join(f"{value} for {listed(names)}" for value, names in labels.items())
