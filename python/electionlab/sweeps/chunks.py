@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import pickle
 import queue
 import threading
 import time
@@ -23,6 +24,7 @@ from electionlab._util import system
 from electionlab._util.validation import no_such
 from electionlab.cluster.cluster import Cluster
 from electionlab.experiments import function_name
+from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import loaded_class
 from electionlab.sweeps.leader_columns import LEADER_COLUMNS, to_id
 from electionlab.sweeps.points import Point, Work
@@ -207,6 +209,19 @@ def _count_workers(executor: Any) -> int:
     return int(getattr(executor, "_max_workers", None) or system.usable_threads())
 
 
+def _refuse_unpicklable(protocol: object, error: BaseException) -> None:
+    """Names the attribute of a protocol in Python whose pickling raises ``error``, if any."""
+    for name, value in protocol._settings().items() if isinstance(protocol, UserProtocol) else ():
+        try:
+            pickle.dumps(value)
+        except Exception as own:
+            if repr(own) == repr(error):
+                raise ValueError(
+                    f"{type(protocol).__name__}.{name}={value!r}: cannot be sent to another "
+                    "process. Leave out executor, or create the object where a handler needs it"
+                ) from error
+
+
 class Runner:
     """Submits batches of trials (chunks) to an executor and collects their results.
 
@@ -286,6 +301,8 @@ class Runner:
             return None
         progress.running -= 1
         if error is not None:
+            if not self._owns_pool:
+                _refuse_unpicklable(progress.point.protocol, error)
             raise error
         columns, seconds = future.result()
         done = size_of(columns)
