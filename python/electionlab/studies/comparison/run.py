@@ -51,7 +51,7 @@ _REQUIREMENTS = {
         f"share of the time with two leaders, under the worst of {', '.join(FAULTS)}",
     ),
     "liveness": (
-        "runs that recover",
+        "recovered",
         "share of the runs in which all nodes agree after the faults, under the worst of them",
     ),
     "fault tolerance": (
@@ -259,6 +259,16 @@ class Comparison:
     def _notes(self) -> list[str]:
         """Returns the paragraphs below the table."""
         notes = [f"{name}: {meaning}" for name, (_, meaning) in _REQUIREMENTS.items()]
+        one_per_epoch = [
+            name
+            for name in filter(self.fails_over, self.protocols)
+            if all(
+                self.measurement(name, "runs_with_two_leaders_in_one_epoch", fault).value == 0
+                for fault in FAULTS
+            )
+        ]
+        if one_per_epoch:
+            notes[0] += f". In {listed(one_per_epoch)}, no two leaders had the same epoch."
         if not all(map(self.fails_over, self.protocols)):
             notes.append(_ONCE)
         for name in self.protocols:
