@@ -355,12 +355,12 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
             baseline_.measured = false;
             break;
         }
-        // A successor shows that the leader's crash was noticed, so there is nothing left to wait
-        // for. A trigger has no effect before it schedules its action.
+        // A trigger has no effect before it schedules its action.
         const ActionKind kind = moment.action.kind;
-        baseline_.must_settle |=
-            !(kind == ActionKind::crash && begins_failover) && kind != ActionKind::when;
+        baseline_.must_settle |= kind != ActionKind::crash && kind != ActionKind::when;
     }
+    // If crashes leave no leader, a successor shows that they were noticed.
+    baseline_.must_settle |= !due_.empty() && monitor.incumbent() != no_node;
     return true;
 }
 

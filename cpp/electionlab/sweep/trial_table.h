@@ -10,8 +10,9 @@
 
 namespace electionlab {
 
-/// The goal of a trial. Unless its only fault is the crash of the leader, the trial also waits
-/// until the cluster has settled (see sim/waits.h). A chosen value takes the place of a leader.
+/// The goal of a trial. Unless its only faults are crashes that leave no leader, the trial also
+/// waits until the cluster has settled (see sim/waits.h). A chosen value takes the place of a
+/// leader.
 enum class Until : std::uint8_t {
     agreed,   ///< every live member that reaches the incumbent follows it
     elected,  ///< there is an incumbent, which is a leader that is not cut off
