@@ -462,9 +462,10 @@ void bind_cluster(py::module_& m) {
                 return to_python(c.labels().label(c.leader()));
             },
             "The node that acts as leader, or None. If several nodes act as leader, this is the "
-            "one with the highest epoch.")
+            "incumbent of docs/reference/measures.md, or during a failover the one with the "
+            "highest epoch.")
         .def_property_readonly("_leader_id", &Cluster::leader,
-                               "The acting leader with the highest epoch, or 0 if there is none.")
+                               "The id of `leader`, or 0 if there is none.")
         .def_property_readonly(
             "agreed", [](Cluster& c) { return c.monitor().agreed(); },
             "Whether one node acts as leader, every live node follows it, and every member has "
@@ -515,12 +516,12 @@ void bind_cluster(py::module_& m) {
             py::arg("wanted"),
             "The leader that electionlab.Cluster.run_until_new_leader waits for, or 0.")
         .def(
-            "_elected_in",
-            [](Cluster& c, const py::object& node) {
-                const NodeId id = check_node(c, node);
-                return id <= c.members() ? c.monitor().elected_in(id) : 0;
+            "_last_leader_change",
+            [](Cluster& c) {
+                const auto change = c.monitor().last_change();
+                return std::tuple(change.step, change.node, change.epoch);
             },
-            py::arg("node"), "The number of the event in which a node was last elected, or 0.")
+            "The event of the last leader change or 0, and the new leader's id and epoch.")
         .def(
             "_measures",
             [](Cluster& c) { return to_python(measures_to_value(c.monitor(), c.now())); },

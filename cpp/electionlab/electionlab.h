@@ -89,6 +89,7 @@ struct Event {
 
 /// The `Measures` of a run, with those that do not apply to every run.
 struct Metrics : Measures {
+    std::optional<Duration> no_majority_leader;   ///< empty where a service elects
     std::optional<Duration> no_connected_leader;  ///< empty on a ring or a graph
     std::optional<Duration> no_commit;            ///< empty if no leader accepted a proposal
     std::optional<Duration>

@@ -260,10 +260,6 @@ class Cluster:
         """
         The attributes of electionlab.Cluster.diagnosis.
         """
-    def _elected_in(self, node: typing.Any) -> int:
-        """
-        The number of the event in which a node was last elected, or 0.
-        """
     def _epoch_text(self, epoch: typing.SupportsInt | typing.SupportsIndex) -> str:
         """
         An epoch as a person reads it.
@@ -295,6 +291,10 @@ class Cluster:
     def _journal(self) -> list[typing.Any]:
         """
         The actions applied to the cluster, in order.
+        """
+    def _last_leader_change(self) -> tuple[int, int, int]:
+        """
+        The event of the last leader change or 0, and the new leader's id and epoch.
         """
     def _measures(self) -> typing.Any:
         """
@@ -434,7 +434,7 @@ class Cluster:
     @property
     def _leader_id(self) -> int:
         """
-        The acting leader with the highest epoch, or 0 if there is none.
+        The id of `leader`, or 0 if there is none.
         """
     @property
     def _now_ns(self) -> int:
@@ -464,7 +464,7 @@ class Cluster:
     @property
     def leader(self) -> int | str | None:
         """
-        The node that acts as leader, or None. If several nodes act as leader, this is the one with the highest epoch.
+        The node that acts as leader, or None. If several nodes act as leader, this is the incumbent of docs/reference/measures.md, or during a failover the one with the highest epoch.
         """
     @property
     def live_members(self) -> list[int | str]:

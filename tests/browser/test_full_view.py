@@ -505,7 +505,7 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
         page.wait_for_selector("text=is a replay, because this browser cannot run")
         expect_event(page, 0)
         for event in leaders:
-            command(page, "Run", "next leader change")
+            command(page, "Run", "next leader")
             expect_event(page, event)
         cluster.seek(leaders[-1])
         for node in cluster.nodes.values():

@@ -106,7 +106,7 @@ def test_a_page_cuts_drops_branches_and_goes_back_as_python_does(browser: Any, s
         page.dispatch_event(f"[data-message='{message}']", "click")
         page.click(".el-menu >> text=drop")
         partition(page, "1 2 3 | 4 5")
-        command(page, "Run", "next leader change")
+        command(page, "Run", "next leader")
         expect_event(page, cluster.event_count)
         compare(page)
         page.wait_for_selector(f"text=The branches diverge after event {start}")

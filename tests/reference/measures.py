@@ -69,48 +69,81 @@ class Run:
         found, incumbent, epoch = [], None, 0
         for i, state in enumerate(self.states):
             able = {n: state.views[n].epoch for n in state.acting if not state.is_cut_off(n)}
-            new = self.elected.get(i)
-            if new in able and not (incumbent in able and able[incumbent] > able[new]):
-                incumbent = new
-            elif incumbent not in able:
-                incumbent = state.preferred(
-                    n
-                    for n in able
-                    if state.is_followed(n) or (not self.rules.quorums and able[n] >= epoch)
-                )
+            eligible = [
+                n
+                for n in able
+                if n in (incumbent, self.elected.get(i))
+                or state.is_followed(n)
+                or (not self.rules.quorums and incumbent not in able and able[n] >= epoch)
+            ]
+            incumbent = state.preferred(eligible, incumbent)
             epoch = able.get(incumbent, epoch)
             found.append(incumbent)
         return found
 
     @cached_property
-    def losses(self) -> list[int]:
-        """The moments at which a failover begins."""
+    def gaps(self) -> list[int]:
+        """The moments at which the incumbent is lost."""
         return [i + 1 for i in range(self.end) if self.is_led(i) and not self.is_led(i + 1)]
+
+    def is_blip(self, lost: int) -> bool:
+        old, back = self.incumbents[lost - 1], self.first(self.is_led, lost)
+        return (
+            back is not None
+            and self.incumbents[back] == old
+            and old not in map(self.elected.get, range(lost, back + 1))
+            and not any(self.is_noticed(i, lost) for i in range(lost, back + 1))
+        )
+
+    @cached_property
+    def losses(self) -> list[int]:
+        """The gaps that are failovers."""
+        return [lost for lost in self.gaps if not self.is_blip(lost)]
+
+    def began(self, lost: int) -> int:
+        """The moment from which a failover counts, which may be the start of a blip before it."""
+        blip = max((gap for gap in self.gaps if gap < lost), default=None)
+        if blip is None or blip in self.losses or self.cause(lost) != "stepped down":
+            return lost
+        back, old = self.first(self.is_led, blip), self.incumbents[lost - 1]
+        is_consequence = (
+            self.ms(back, lost) <= self.rules.time_scale_ms
+            and self.states[back].disturbed_row == self.states[lost].disturbed_row
+            and all(self.incumbents[i] == old != self.elected.get(i) for i in range(back, lost))
+        )
+        return blip if is_consequence else lost
+
+    def by_fault(self, lost: int) -> bool:
+        return self.cause(self.began(lost)) != "stepped down"
 
     def is_led(self, i: int) -> bool:
         return self.incumbents[i] is not None
 
     def is_followed(self, i: int) -> bool:
+        if self.rules.services:
+            return False
         return self.is_led(i) and self.states[i].is_followed(self.incumbents[i])
 
     def is_agreed(self, i: int) -> bool:
         state, leader = self.states[i], self.incumbents[i]
         return self.is_led(i) and state.all_follow(leader, state.reached(leader))
 
-    def is_detected(self, i: int, lost: int) -> bool:
+    def is_noticed(self, i: int, lost: int) -> bool:
         before, state, old = self.states[i - 1], self.states[i], self.incumbents[lost - 1]
         noticed = before.followers(old) - state.followers(old) - {old}
         noticed |= {node for k, node, _ in self.candidacies if k == i}
         if i == lost:
             noticed |= {node for node, view in state.views.items() if view.role == "candidate"}
-        return self.is_led(i) or not all(
+        return not all(
             state.in_minority(n) and state.is_cut_off(n)
             for n in noticed & state.live & state.members
         )
 
     def stages(self, lost: int, stop: int | None = None) -> dict[str, int | None]:
         return {
-            "detection_ms": self.first(lambda i: self.is_detected(i, lost), lost, stop),
+            "detection_ms": self.first(
+                lambda i: self.is_led(i) or self.is_noticed(i, lost), lost, stop
+            ),
             "elected_ms": self.first(self.is_led, lost, stop),
             "followed_ms": self.first(self.is_followed, lost, stop),
             "agreed_ms": self.first(self.is_agreed, lost, stop),
@@ -127,12 +160,12 @@ class Run:
             stages = self.stages(lost, following)
             elected = stages["elected_ms"]
             yield {
-                "lost_ms": self.ms(0, lost),
+                "lost_ms": self.ms(0, self.began(lost)),
                 "leader": self.incumbents[lost - 1],
-                "by_fault": self.cause(lost) != "stepped down",
+                "by_fault": self.by_fault(lost),
                 "successor": None if elected is None else self.incumbents[elected],
                 "election_ms": self.ms(stages["detection_ms"], elected),
-                **{name: self.ms(lost, i) for name, i in stages.items()},
+                **{name: self.ms(self.began(lost), i) for name, i in stages.items()},
             }
 
     # --- Downtime, split brain, recovery and commits ----------------------------------------------
@@ -146,7 +179,9 @@ class Run:
         return {
             "elapsed_ms": self.ms(start, self.end),
             "no_leader_ms": total(lambda s: not s.acting),
-            "no_majority_leader_ms": total(lambda s: not any(map(s.is_followed, s.acting))),
+            "no_majority_leader_ms": None
+            if self.rules.services
+            else total(lambda s: not any(map(s.is_followed, s.acting))),
             "no_agreed_leader_ms": total(lambda s: not s.agreement),
             "no_connected_leader_ms": None
             if self.rules.is_graph
@@ -191,7 +226,7 @@ class Run:
         return sum(
             self.ms(max(a, start), max(b, start))
             for a, b in self.waits()
-            if None in self.logs[a:b] or self.ms(a, b) >= 100
+            if None in self.logs[a:b] or self.ms(max(a, start), b) >= self.states[b].long_wait_ms
         )
 
     # --- Stability, votes and messages ------------------------------------------------------------
@@ -209,8 +244,8 @@ class Run:
                 return not is_deposed and now.leader in (None, node)
         return False
 
-    def leader_changes(self) -> Iterator[tuple[int, bool, bool]]:
-        """Yields (moment, is a false election, is unexplained) for each change of leader."""
+    def leader_changes(self) -> Iterator[tuple[int, bool]]:
+        """Yields (moment, is a false election) for each change of leader."""
 
         def elected(node: Node, by: int) -> int:
             return max(i for i, winner in self.elected.items() if winner == node and i <= by)
@@ -220,7 +255,7 @@ class Run:
             if old != new:
                 since = elected(old, last)
                 is_false = elected(new, i) > since and not self.gave_up(old, last, i)
-                yield i, is_false, self.states[i].disturbed_row < self.states[since].row
+                yield i, is_false
 
     def counts(self, stop: int) -> dict[str, int]:
         """Counts what happened before the moment `stop`."""
@@ -231,8 +266,7 @@ class Run:
         return {
             "leaderships": len(led),
             "leader_changes": len(changes),
-            "false_elections": sum(is_false for _, is_false, _ in changes),
-            "unexplained_changes": sum(unexplained for _, _, unexplained in changes),
+            "false_elections": sum(is_false for _, is_false in changes),
             "candidacies": len(ran),
             "epochs_with_candidates": len(epochs),
             "epochs_won": len(epochs & set(led)),
@@ -260,14 +294,14 @@ class Run:
     def metrics(self) -> dict[str, Any]:
         """Returns `cluster.metrics` and `cluster.leader`."""
         states, failovers = self.states, list(self.failovers())
-        agreed = [k for k, f in enumerate(failovers, 1) if f["agreed_ms"] is not None]
         return {
-            "leader": states[-1].preferred(states[-1].acting),
+            "leader": self.incumbents[-1]
+            if self.is_led(-1)
+            else states[-1].preferred(states[-1].acting),
             "first_leader_ms": self.ms(0, self.first(lambda i: states[i].acting)),
             "first_agreement_ms": self.ms(0, self.first(lambda i: states[i].agreement)),
             "recovery_ms": self.recovery_ms(),
             "failovers": failovers,
-            "failures_survived": sum(f["by_fault"] for f in failovers[: max(agreed, default=0)]),
             "messages": self.messages(),
             **self.totals(),
             **self.counts(self.end),
@@ -284,17 +318,16 @@ class Run:
             lost
             for lost in self.losses
             if is_warm
-            or lost < fault
-            or (
-                has_actions
-                and (self.cause(lost) != "stepped down" or self.first(self.is_agreed, 0, lost))
-            )
+            or self.began(lost) < fault
+            or (has_actions and (self.by_fault(lost) or self.first(self.is_agreed, 0, lost)))
         ]
 
     def trial_stages(self, losses: list[int], start: int, fault: int) -> dict[str, Any]:
-        later = [lost for lost in losses if lost >= fault]
+        later = [lost for lost in losses if self.began(lost) >= fault]
         if later:
-            times = {name: self.ms(later[0], i) for name, i in self.stages(later[0]).items()}
+            times = {
+                name: self.ms(self.began(later[0]), i) for name, i in self.stages(later[0]).items()
+            }
             return {**times, "old_leader": self.incumbents[later[0] - 1]}
         old_leader = self.incumbents[max(0, fault - 1)]
         stages = dict.fromkeys(["detection_ms", "elected_ms", "followed_ms", "agreed_ms"])
@@ -340,7 +373,7 @@ class Run:
         index, needs_failover = experiment.measured()
         due = list(acts.values()) or [Act(0, 0, False)]
         cause, last = acts.get(index, due[0]), self.states[-1]
-        has_failover = cause.step in [self.states[i].step for i in self.losses]
+        has_failover = cause.step in [self.states[i].step for i in self.gaps]
         if cause.is_skipped or (needs_failover and not has_failover):
             return {"measured": 0, "elected_ms": None, "no_leader_ms": None, "messages": 0}
         fault = self.moment(cause.step)
@@ -350,8 +383,8 @@ class Run:
         )
         end = self.trial_end(experiment.until, start, due[-1].step)
         if end is None:
-            later = [lost for lost in losses if lost >= fault]
-            origin = later[0] if later and experiment.until != "horizon" else start
+            later = [lost for lost in losses if self.began(lost) >= fault]
+            origin = self.began(later[0]) if later and experiment.until != "horizon" else start
             end_ms, events = self.ms(0, origin) + experiment.horizon_ms, last.step
         else:
             end_ms, events = self.ms(0, end), self.states[end].step
@@ -363,7 +396,7 @@ class Run:
             "from_ms": self.ms(0, start),
             "elapsed_ms": max(end_ms, due[-1].at_ms) - self.ms(0, start),
             "event_count": max(events, due[-1].step),
-            "leader": last.preferred(last.acting) if self.is_led(self.end) else None,
+            "leader": self.incumbents[-1],
             "committed_ms": self.ms(start, self.first_commit(start)),
             "messages": sum(row > self.states[start].row for row in rows_of(self.trace, "send")),
             "violated": bool(rows_of(self.trace, "violation")),

@@ -55,6 +55,8 @@ class Rules:
         self.is_graph = topology.edges is not None
         self.edges = None if protocol.name == "ring" else topology.edges
         self.directed = topology.directed
+        self.heartbeat_ms = protocol.facts["heartbeat_interval_ms"]
+        self.time_scale_ms = protocol.facts["time_scale_ms"] or 0
 
     def accepts(self, rule: Any, nodes: set[Node], voters: set[Node]) -> bool:
         votes = nodes & voters
@@ -80,6 +82,7 @@ class State:
     paused: set[Node]
     cut: set[Link]
     loss: dict[Link, float]  #: Each link's probability of losing a message.
+    delay_ms: dict[Link, float]  #: Each link's median delay.
     logs: dict[Node, Log]  #: Each node's log when it last led.
     ns: int = 0
     step: int = 0
@@ -153,13 +156,28 @@ class State:
     def agreement(self) -> bool:
         return len(self.acting) == 1 and self.all_follow(self.acting[0], self.members)
 
-    def preferred(self, leaders: Iterable[Node]) -> Node | None:
-        """Chooses among several leaders as `cluster.leader` does."""
+    @property
+    def long_wait_ms(self) -> float:
+        """The length from which a wait for a commit counts."""
+        round_trip = min(2 * max(self.delay_ms.values(), default=0), self.rules.time_scale_ms)
+        return 2 * (self.rules.heartbeat_ms + round_trip)
+
+    def preferred(self, leaders: Iterable[Node], incumbent: Node | None = None) -> Node | None:
+        """Returns the best of several leaders."""
 
         def rank(n: Node) -> Any:
-            return not self.is_cut_off(n), self.views[n].epoch, len(self.followers(n)), n
+            followers = len(self.followers(n))
+            return not self.is_cut_off(n), self.views[n].epoch, followers, n == incumbent, n
 
         return max(leaders, key=rank, default=None)
+
+
+def median_delay_ms(link: dict[str, Any]) -> float:
+    """The scenarios have only constant and uniform delays."""
+    delay = link["one_way_delay_ms"]
+    if isinstance(delay, dict):
+        delay = [value for name, value in delay.items() if name != "kind"]
+    return float(np.mean(delay))
 
 
 def rows_of(trace: el.Trace, *kinds: str) -> list[int]:
@@ -181,8 +199,8 @@ def first_state(cluster: el.Cluster) -> State:
     learners = set(options.get("non_voters", []))
     voters = set(options.get("voters") or rules.machines) - learners
     network = cluster.config["network"]
-    loss = dict.fromkeys(permutations(cluster.labels, 2), network["loss_probability"])
-    loss.update({(x["from"], x["to"]): x["link"]["loss_probability"] for x in network["links"]})
+    links = dict.fromkeys(permutations(cluster.labels, 2), network)
+    links.update({(x["from"], x["to"]): x["link"] for x in network["links"]})
     return State(
         rules,
         views=dict.fromkeys(cluster.labels, View()),
@@ -191,7 +209,8 @@ def first_state(cluster: el.Cluster) -> State:
         unstarted=set(cluster.labels),
         paused=set(),
         cut=set(),
-        loss=loss,
+        loss={ends: link["loss_probability"] for ends, link in links.items()},
+        delay_ms={ends: median_delay_ms(link) for ends, link in links.items()},
         logs={},
     )
 
@@ -221,7 +240,10 @@ def effect(state: State, row: el.types.Row, trace: el.Trace) -> dict[str, Any] |
             loss = dict.fromkeys(links_of(fields, state.views), fields["link"]["loss_probability"])
             if state.loss | loss != state.loss:
                 return {"loss": state.loss | loss}
-        case "set_link" | "set_clock" | "set_disk" | "slow":
+        case "set_link":
+            delays = dict.fromkeys(links_of(fields, state.views), median_delay_ms(fields["link"]))
+            return {"delay_ms": state.delay_ms | delays}
+        case "set_clock" | "set_disk" | "slow":
             return {}
         case "command" if not is_down:
             rows = [trace[i] for i in np.flatnonzero(trace._columns["step"] == row["step"])]

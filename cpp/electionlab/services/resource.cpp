@@ -15,6 +15,7 @@ TakeOverReply Resource::take_over(NodeId from, const TakeOver& request) {
         owner = from;
         owner_token = request.token;
         ++takeovers;
+        returned = 0;
     }
     highest_token = std::max(highest_token, request.token);
     return {request.token, true, takeovers, next_job};
@@ -33,7 +34,11 @@ WriteReply Resource::write(const Write& write) {
         return {write.takeover, write.job, true, next_job};
     }
     ++accepted;
-    stale += old ? 1 : 0;
+    // Without epochs, a leader can outlast its successor, and it does not take over again because
+    // it never stepped down. Its writes are stale only while they mix with those of a rival.
+    const bool is_superseded = write.token < owner_token;
+    stale += old && (is_superseded || returned != write.takeover) ? 1 : 0;
+    returned = old && !is_superseded ? write.takeover : 0;
     lower_tokens += low ? 1 : 0;
     if (write.job < next_job) {
         ++repeated;

@@ -113,8 +113,10 @@ struct Resource {
     std::int64_t accepted = 0;  ///< the number of accepted writes
     std::int64_t refused = 0;   ///< the number of refused writes and takeovers
     /// The number of writes that the resource accepted from an old leader after a new leader had
-    /// taken over.
+    /// taken over. See `write` for an old leader that has outlasted the new one.
     std::int64_t stale = 0;
+    /// The number of an earlier takeover whose leader was the last to use the resource, or 0.
+    std::int64_t returned = 0;
     /// The number of accepted writes that repeat a job from an earlier leadership. The earlier
     /// leader may be the same node.
     std::int64_t repeated = 0;
@@ -125,7 +127,7 @@ struct Resource {
     std::vector<std::int64_t> done_by;
 
     EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers, next_job, accepted,
-              refused, stale, repeated, lower_tokens, done_by)
+              refused, stale, returned, repeated, lower_tokens, done_by)
 
     TakeOverReply take_over(NodeId from, const TakeOver& request);
     WriteReply write(const Write& write);

@@ -12,12 +12,10 @@
 
 namespace electionlab {
 
-/// A leader counts as paused if a disk write or the processing of a message blocks it for at least
-/// this long. A log counts as stalled if an entry waits this long and nothing commits.
-inline constexpr Duration stall_threshold = ms(100);
-
 class CommitWatch {
  public:
+    /// Sets the length from which a wait under one leader is an outage.
+    void set_threshold(Duration threshold) { threshold_ = threshold; }
     /// Called after each event of the acting leader with the highest epoch, and when another node
     /// becomes that leader. Returns whether an entry was committed.
     bool on_leader(Epoch epoch, const LogProgress& log, Instant now) {
@@ -69,7 +67,7 @@ class CommitWatch {
     // A short wait under one leader is the ordinary latency of a commit, and no outage.
     [[nodiscard]] Duration current_outage(Instant now) const {
         const Duration wait = now - std::min(waiting_since_, now);
-        return lost_leader_ || wait >= stall_threshold ? wait : Duration{};
+        return lost_leader_ || wait >= threshold_ ? wait : Duration{};
     }
 
     Epoch epoch_ = -1;              // the epoch of the most recent leader
@@ -80,6 +78,7 @@ class CommitWatch {
     // Since when there has been no leader or an uncommitted entry, without a commit in between.
     Instant waiting_since_{};
     Duration total_{};
+    Duration threshold_{};
     bool lost_leader_ = true;  // whether the current wait includes a time without a leader
     bool has_proposal_ = false;
 };

@@ -26,6 +26,8 @@ struct Failover {
     /// The time at which all live members that reach the new leader followed it.
     Instant agreed = Instant::never();
     NodeId successor = no_node;
+    /// Which loss of an incumbent this was, from 1. A blip, which nobody noticed, leaves a gap.
+    std::uint32_t number = 0;
 };
 
 /// The record of a violated invariant or property. A violation is reported as a result of the run,
@@ -40,8 +42,8 @@ struct Violation {
 };
 
 /// The times and counts that the monitor measures over a whole run. A node "acts as leader" if it
-/// is up, has the leader role, and is not paused. A node that is blocked for `stall_threshold` or
-/// longer counts as paused.
+/// is up, has the leader role, and is not paused. A leader that is blocked for a heartbeat
+/// interval or longer counts as paused.
 struct Measures {
     Instant first_leader = Instant::never();  ///< when a node first acted as leader
     Instant first_agreement = Instant::never();
@@ -56,8 +58,6 @@ struct Measures {
     Duration split_brain{};           ///< time with two or more acting leaders
     std::int64_t leaderships = 0;     ///< how many times a node began to act as leader
     std::int64_t leader_changes = 0;  ///< how many times a different node became the incumbent
-    /// The number of leader changes with no fault and no request since the old leader's election.
-    std::int64_t unexplained_changes = 0;
     /// How many times a leader was replaced although it had not crashed or stepped down by itself.
     std::int64_t false_elections = 0;
     /// How many times a node became a candidate, or ran for election again in a new epoch.
@@ -67,8 +67,6 @@ struct Measures {
     /// The number of failed elections. An epoch counts as failed if it had a candidate but no
     /// leader, and some node then ran for election in a later epoch.
     std::int64_t split_votes = 0;
-    /// The number of leaders that were lost by a fault and had an agreed successor.
-    std::int64_t failures_survived = 0;
 };
 
 }  // namespace electionlab

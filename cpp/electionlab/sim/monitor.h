@@ -37,6 +37,7 @@ struct ClusterState {
     std::span<const View> views;  ///< of all members and services
     const Network& network;
     Instant now;
+    std::int64_t step = 0;
 };
 
 class Monitor {
@@ -47,19 +48,20 @@ class Monitor {
     };
 
     /// `quorums` must outlive the monitor and its copies. If it is null, every majority of the
-    /// members is a quorum.
-    void reset(NodeId members, Checks checks, const Quorums* quorums = nullptr);
+    /// members is a quorum. `time_scale` is that of the protocol's `Facts`.
+    void reset(NodeId members, Checks checks, const Quorums* quorums = nullptr,
+               Duration time_scale = {});
 
     /// Called after a member's view (its role, leader and epoch) has changed.
-    EL_HOT void on_view(NodeId node, const View& before, const View& after, std::int64_t step,
+    EL_HOT void on_view(NodeId node, const View& before, const View& after,
                         const ClusterState& state) {
         advance(state.now);
         count_follower(before, -1);
         count_follower(after, 1);
         if (before.role != after.role || after.role != Role::follower) {
-            return change_role(node, before, after, step, state);
+            return change_role(node, before, after, state);
         }
-        if (incumbent_ != no_node) {
+        if (is_unrivalled_) {
             update_agreement(state);
         } else if (!acting_.empty()) {
             update(state);
@@ -88,11 +90,11 @@ class Monitor {
     [[nodiscard]] bool is_member(NodeId node) const {
         return configuration_.empty() || configuration_.has_member(node);
     }
-    /// Records a fault, a repair or a request such as a leadership transfer. It may explain the
-    /// next leader change, so that change is not counted in `unexplained_changes`.
-    void on_fault(Instant now, std::int64_t step) {
-        last_fault_step_ = step;
+    /// Records a fault, a repair or a request such as a leadership transfer. It must come before
+    /// the resulting change of a view or of the links.
+    void on_fault(Instant now) {
         last_fault_ = now;
+        blip_.number = 0;
     }
     /// Adds the time that has passed up to `now` to the measured durations, such as `no_leader`.
     EL_HOT void advance(Instant now) {
@@ -108,6 +110,12 @@ class Monitor {
     [[nodiscard]] std::span<const Failover> failovers() const { return elections().subspan(1); }
     /// The first election, as a failover without a lost leader, and then all failovers.
     [[nodiscard]] std::span<const Failover> elections() const { return elections_; }
+    /// The number of incumbents that were lost so far, including blips.
+    [[nodiscard]] std::uint32_t losses() const { return losses_; }
+    /// The `number` of the last of `elections` that was agreed, or -1.
+    [[nodiscard]] std::int64_t last_agreed() const { return last_agreed_; }
+    /// False where a service elects, because a majority of the members means nothing there.
+    [[nodiscard]] bool measures_majorities() const { return kind_ != QuorumKind::service; }
     /// False on a ring or a graph, where `Measures::no_connected_leader` has no meaning.
     [[nodiscard]] bool measures_connection() const { return !is_graph_; }
     [[nodiscard]] std::span<const Violation> violations() const { return violations_; }
@@ -124,6 +132,15 @@ class Monitor {
     [[nodiscard]] bool has_connected_leader() const { return connected_; }
     /// The leader whose loss would begin a failover, or `no_node` during a failover.
     [[nodiscard]] NodeId incumbent() const { return incumbent_; }
+    /// The last leader change, or else the first incumbent.
+    struct LeaderChange {
+        std::int64_t step;  ///< 0 if there is none, or for the initial leader of a warm start
+        NodeId node;
+        Epoch epoch;
+    };
+    [[nodiscard]] LeaderChange last_change() const {
+        return {changed_in_, last_incumbent_, incumbents_epoch_};
+    }
     /// Whether there is an incumbent, and `is_agreed_on` holds for it.
     [[nodiscard]] bool incumbent_is_agreed() const { return incumbent_is_agreed_; }
     /// Whether all members that reach `leader` follow it, or are down or paused.
@@ -148,7 +165,7 @@ class Monitor {
         return member_info_[node].elected_in;
     }
     /// Called when the initial leader of a warm start has started. It was elected before the run.
-    void on_warm_start(NodeId leader) { member_info_[leader].elected_in = 0; }
+    void on_warm_start(NodeId leader) { member_info_[leader].elected_in = changed_in_ = 0; }
     /// The number of candidacies since the cluster last lost its leader, including those that were
     /// under way then.
     [[nodiscard]] std::int64_t candidacies_since_loss() const {
@@ -156,10 +173,10 @@ class Monitor {
     }
     /// The acting leader with the highest epoch, or `no_node`. Ties go to the highest node id.
     [[nodiscard]] NodeId newest_leader(std::span<const View> views) const;
-    /// The acting leader, or `no_node`. Among several, it prefers one that is not cut off, then the
-    /// highest epoch, then the most followers, and then the highest id.
+    /// The incumbent. While there is none, it is the best of the nodes that still act as leader, or
+    /// `no_node`.
     [[nodiscard]] NodeId leader(const ClusterState& state) const {
-        return acting_.size() == 1 ? acting_.front() : best_leader(state, false);
+        return incumbent_ != no_node ? incumbent_ : best_leader(state, false);
     }
 
     /// The monitor remembers at most this many epochs, and discards the oldest ones. Counts such as
@@ -183,6 +200,12 @@ class Monitor {
         std::int64_t elected_in = 0;
     };
 
+    /// A loss of the incumbent that ended before anybody noticed it.
+    struct Blip {
+        std::uint32_t number = 0;  ///< 0 if there is none that could explain a later loss
+        Instant began, ended;
+    };
+
     void add_time(Instant now);
     static bool live(const View& v) { return v.role != Role::down && v.role != Role::paused; }
     EL_HOT void count_follower(const View& view, int by) {
@@ -190,8 +213,7 @@ class Monitor {
             member_info_[view.leader].followers += static_cast<NodeId>(by);
         }
     }
-    void change_role(NodeId node, const View& before, const View& after, std::int64_t step,
-                     const ClusterState& state);
+    void change_role(NodeId node, const View& before, const View& after, const ClusterState& state);
     void check_election_safety(NodeId node, const View& after, Instant now, std::int64_t step);
     void begin_leadership(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step);
@@ -208,7 +230,8 @@ class Monitor {
         return is_last ? &epochs_.back() : find_record(epoch);
     }
     EpochRecord* find_record(Epoch epoch);
-    EL_COLD NodeId best_leader(const ClusterState& state, bool as_incumbent) const;
+    EL_COLD NodeId best_leader(const ClusterState& state, bool as_incumbent,
+                               NodeId elected = no_node) const;
     void update_agreement(const ClusterState& state);
     EL_HOT void choose_incumbent(const ClusterState& state, NodeId elected);
     EL_HOT bool reaches_quorum(NodeId node, const ClusterState& state) const {
@@ -242,6 +265,7 @@ class Monitor {
     Epoch incumbents_epoch_ = 0;  // kept during a failover
     NodeId incumbent_ = no_node;
     bool incumbent_is_agreed_ = false;
+    bool is_unrivalled_ = false;  // whether there is an incumbent, and no other node acts as leader
     CopiedList<Failover> elections_;
     CopiedList<Violation> violations_;
     EpochLeaders leader_of_epoch_;
@@ -253,6 +277,7 @@ class Monitor {
     NodeId live_ = 0;
     NodeId begun_ = 0;  // the number of members with `has_begun` set
     NodeId last_incumbent_ = no_node;
+    std::int64_t changed_in_ = 0;
     std::int64_t incumbent_elected_in_ = 0;
     // Whether the last incumbent crashed or stepped down by itself.
     bool gave_up_ = false;
@@ -260,11 +285,12 @@ class Monitor {
     Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
     // The newest epoch that has been discarded from `epochs_`. All older epochs are discarded too.
     Epoch forgotten_ = 0;
-    // The number of leaders that were lost by a fault since the last agreed failover.
-    std::int64_t failures_open_ = 0;
+    std::uint32_t losses_ = 0;
+    std::int64_t last_agreed_ = -1;
+    Blip blip_;
+    Duration time_scale_{};
     std::int64_t candidacies_before_loss_ = 0;
     Instant last_fault_;
-    std::int64_t last_fault_step_ = 0;
     Instant agreed_since_;
     bool undetected_ = false;  // whether the last failover has not been detected yet
     bool agreed_ = false;

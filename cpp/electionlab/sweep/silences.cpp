@@ -393,9 +393,11 @@ class Sampler final : public DelaySource {
                     return !std::exchange(is_counted_, false) && leaderships_ > 1;
                 }
             }
-            if (failovers_ != monitor.failovers().size()) {
-                failovers_ = monitor.failovers().size();
-                return !monitor.failovers().back().by_fault && !std::exchange(is_counted_, true);
+            if (std::exchange(failovers_, monitor.failovers().size()) <
+                monitor.failovers().size()) {
+                const Role role = simulation.view(monitor.failovers().back().leader).role;
+                return (role == Role::follower || role == Role::candidate) &&
+                       !std::exchange(is_counted_, true);
             }
             return false;
         };

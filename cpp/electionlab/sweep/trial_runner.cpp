@@ -1,6 +1,7 @@
 #include "electionlab/sweep/trial_runner.h"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <optional>
 #include <span>
@@ -170,7 +171,7 @@ TrialRunner::TrialRunner(Simulation simulation, std::shared_ptr<const Experiment
     horizon_ = experiment_->horizon.value_or(
         time_limit(simulation_, span_of_faults(*experiment_, simulation_.config())));
     baseline_.incumbent = simulation_.config().initial_leader;
-    baseline_.was_agreed = baseline_.incumbent != no_node;
+    baseline_.last_agreed = baseline_.incumbent != no_node ? 0 : -1;
 }
 
 std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable& table,
@@ -317,7 +318,7 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
             break;
         }
         const Experiment::TimedAction& moment = experiment.moments[k];
-        const std::size_t elections = monitor.elections().size();
+        const std::uint32_t losses = monitor.losses();
         const bool is_fault = experiment.from < 0 ? k == due_.front().second
                                                   : static_cast<std::int64_t>(k) == experiment.from;
         if (is_fault) {
@@ -328,9 +329,9 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
             baseline_.from = at;
             baseline_.measures = monitor.measures();
             baseline_.sent = simulation_.messages_sent();
-            baseline_.elections = elections;
+            baseline_.losses = losses;
             baseline_.incumbent = monitor.incumbent();
-            baseline_.was_agreed = monitor.elections().back().agreed != Instant::never();
+            baseline_.last_agreed = monitor.last_agreed();
             end = at + horizon_;
         }
         // A script gets an error for some such actions, but one trial must not end a sweep.
@@ -350,7 +351,7 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
         } else if (!misses) {
             simulation_.apply(moment.action);
         }
-        const bool begins_failover = monitor.elections().size() > elections;
+        const bool begins_failover = monitor.losses() > losses;
         if (is_fault && (misses || (experiment.only_leaderless && !begins_failover))) {
             baseline_.measured = false;
             break;
@@ -364,12 +365,23 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
     return true;
 }
 
+// Returns how many of `Monitor::elections` began before the experiment's fault. A count taken at
+// that time would not do, because the last of them may turn out to be a blip.
+std::size_t TrialRunner::earlier_elections() const {
+    const std::span<const Failover> all = simulation_.monitor().elections();
+    std::size_t count = all.size();
+    while (all[count - 1].number > baseline_.losses) {
+        --count;
+    }
+    return count;
+}
+
 // Returns the first failover since the experiment's fault, or null. Leaders that come and go during
 // the first election do not count.
 const Failover* TrialRunner::first_failover() const {
     const std::span<const Failover> all = simulation_.monitor().elections();
     const auto is_agreed = [](const Failover& each) { return each.agreed != Instant::never(); };
-    for (std::size_t i = baseline_.elections; i < all.size(); ++i) {
+    for (std::size_t i = earlier_elections(); i < all.size(); ++i) {
         if (simulation_.config().initial_leader != no_node ||
             (!due_.empty() && (all[i].by_fault || std::ranges::any_of(all.first(i), is_agreed)))) {
             return &all[i];
@@ -476,7 +488,6 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
     }
     simulation_.settle();
     write_row(found, table, row);
-    table.lower_bounds[row] = lower_bounds_;
     if (chooses_value_ && baseline_.measured) [[unlikely]] {
         const auto time_to = [&](Instant t) {
             return t == Instant::never() || t < baseline_.from ? none
@@ -519,10 +530,11 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Failover* const end = all.data() + all.size();
     const Failover* first = baseline_.measured ? first_failover() : nullptr;
     const Instant since = first != nullptr ? first->lost : baseline_.from;
-    table.leader[row] = monitor.incumbent() != no_node ? simulation_.leader() : no_node;
+    table.leader[row] = monitor.incumbent();
     bool is_first_election = false;
     if (first == nullptr) {
-        first = baseline_.was_agreed || !baseline_.measured ? end : &all[baseline_.elections - 1];
+        first = &all[earlier_elections() - 1];
+        first = first->number <= baseline_.last_agreed || !baseline_.measured ? end : first;
         is_first_election = first == all.data();
     }
     table.old_leader[row] = first == end || is_first_election ? baseline_.incumbent : first->leader;
@@ -543,10 +555,21 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.elected_ms[row] = stage(&Failover::elected);
     table.followed_ms[row] = is_first_election ? none : stage(&Failover::followed);
     table.agreed_ms[row] = stage(&Failover::agreed);
+    table.lower_bounds[row] = lower_bounds_;
+    if (!found && first != end) [[unlikely]] {
+        const int awaited = int{std::isnan(table.detection_ms[row]) && !is_first_election} |
+                            std::isnan(table.elected_ms[row]) << 1 |
+                            (std::isnan(table.followed_ms[row]) && !is_first_election &&
+                             monitor.measures_majorities())
+                                << 2 |
+                            std::isnan(table.agreed_ms[row]) << 3;
+        table.lower_bounds[row] |= static_cast<std::uint16_t>(awaited << std::size(trial_totals));
+    }
     table.elapsed_ms[row] =
         baseline_.measured ? (simulation_.now() - baseline_.from).to_ms() : none;
     table.no_leader_ms[row] = lasted(&Measures::no_leader);
-    table.no_majority_leader_ms[row] = lasted(&Measures::no_majority_leader);
+    table.no_majority_leader_ms[row] =
+        monitor.measures_majorities() ? lasted(&Measures::no_majority_leader) : none;
     table.no_agreed_leader_ms[row] = lasted(&Measures::no_agreed_leader);
     table.no_connected_leader_ms[row] =
         monitor.measures_connection() ? lasted(&Measures::no_connected_leader) : none;

@@ -54,10 +54,10 @@ class TrialRunner {
         Instant from;
         Measures measures;
         std::int64_t sent = 0;
-        /// The number of `Monitor::elections` just before the experiment's fault.
-        std::size_t elections = 1;
+        /// The monitor's `losses` and `last_agreed` just before the experiment's fault.
+        std::uint32_t losses = 0;
+        std::int64_t last_agreed = -1;
         NodeId incumbent = no_node;
-        bool was_agreed = false;  ///< whether the last of these elections was agreed by then
         bool measured = true;
         /// Whether there was an action whose effect may come after the goal is reached.
         bool must_settle = false;
@@ -76,6 +76,7 @@ class TrialRunner {
     [[nodiscard]] Instant limit() const;
     EL_HOT bool run_to_end(Simulation& simulation, Instant end, bool& found) const;
     [[nodiscard]] EL_HOT const Failover* first_failover() const;
+    [[nodiscard]] EL_HOT std::size_t earlier_elections() const;
     bool run_trial(std::uint64_t trial, TrialTable& table, std::size_t row);
     void write_row(bool found, TrialTable& table, std::size_t row) const;
 

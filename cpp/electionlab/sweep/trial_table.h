@@ -85,7 +85,8 @@ struct TrialTable {
     /// met.
     TrialColumn<std::uint8_t> censored;
     TrialColumn<std::uint8_t> violated;  ///< 1 if an invariant was violated
-    /// Bit i is set if the end of the trial cut `trial_totals[i]` short.
+    /// Bit i is set if the end of the trial cut `trial_totals[i]` short. The next four bits are
+    /// the stages from `detection_ms` to `agreed_ms` that an election had still to reach.
     TrialColumn<std::uint16_t> lower_bounds;
 
     /// Calls `visit(name, column)` for each column.

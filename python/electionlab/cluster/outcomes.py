@@ -412,11 +412,12 @@ class Failover:
         leader: The leader that was lost.
         by_fault: True if it crashed, was paused or was cut off, and False if it stepped down.
         successor: The next leader, or None if there is none yet. It is the old leader if that
-            came back before anybody replaced it.
+            came back after the loss was noticed, or was elected again.
         detection_ms: The time from the loss until a node gave up on the leader.
         election_ms: The time from the detection until the successor led.
         elected_ms: The time from the loss until the successor led.
-        followed_ms: The time from the loss until a quorum followed the successor.
+        followed_ms: The time from the loss until a quorum followed the successor. It is None
+            where a service elects.
         agreed_ms: The time from the loss until every live member that reached it followed it.
     """
 
@@ -457,7 +458,8 @@ class Failovers(list[Any]):
         except IndexError:
             raise IndexError(
                 f"failovers[{index}]: the run has {len(self)} so far. A failover begins when the "
-                "leader stops acting or can no longer reach a quorum"
+                "leader stops acting or can no longer reach a quorum, and is dropped if the leader "
+                "comes back before anybody notices"
             ) from None
 
 

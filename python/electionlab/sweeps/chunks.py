@@ -35,6 +35,8 @@ Columns = dict[str, npt.NDArray[Any]]
 FLAGS = ("measured", "censored", "violated")
 #: The column whose bit i says that the end of a trial cut the i-th of the engine's totals short.
 LOWER_BOUNDS = "lower_bounds"
+#: The stages of a failover, which have the bits after those of the totals.
+STAGES = ("detection_ms", "elected_ms", "followed_ms", "agreed_ms")
 
 #: A sweep runs its trials in batches, and sizes each batch to take about this many seconds. SHORT_S
 #: applies on local threads. LONG_S applies if batches go to another executor or are saved to a
@@ -137,9 +139,18 @@ def run_chunk(
             if name not in table:
                 raise no_such("measures", name, table)
         # Copy the columns, because each is a view that keeps the engine's whole table in memory.
-        kept = {*measures, *FLAGS, *([LOWER_BOUNDS] if {*measures} & {*trial_totals} else [])}
+        bounded = {*trial_totals, *uncertain_stages(work.experiment)}
+        kept = {*measures, *FLAGS, *([LOWER_BOUNDS] if {*measures} & bounded else [])}
         table = {name: column.copy() for name, column in table.items() if name in kept}
     return table, time.perf_counter() - started
+
+
+def uncertain_stages(experiment: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the stages for which only `LOWER_BOUNDS` tells a late one from one that never comes.
+
+    A fault may turn out to be a blip, and no majority follows a leader that a service elects.
+    """
+    return STAGES if experiment.get("until") == "horizon" else ("followed_ms",)
 
 
 @dataclasses.dataclass

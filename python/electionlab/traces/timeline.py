@@ -578,20 +578,25 @@ def stale_writes(trace: Trace) -> list[StaleWrite]:
     if not {"TakeOverReply", "WriteReply"} <= set(names):
         return []
     rows = _rows_of_kinds(trace, "send", "deliver")
-    newest, arrived, found = 0, {}, []
+    newest, newest_token, last_user, arrived, tokens, found = 0, 0, 0, {}, {}, []
     done_by: dict[int, int] = {}
     for row in rows[c["node"][rows] > trace.nodes].tolist():
         kind, fields = names[c["message_kind"][row]], trace._message(row) or {}
         peer, node, number = (int(c[name][row]) for name in ("peer", "node", "message"))
         if kind == "TakeOverReply":
-            newest = max(newest, fields["takeover"])
+            if fields["takeover"] > newest:
+                newest = last_user = fields["takeover"]
+                newest_token = fields["token"]
         elif kind == "Write":
+            tokens[fields["takeover"]] = fields["token"]
             arrived[fields["job"], fields["takeover"]] = int(c["time_ns"][row]) / 1e6, number
         elif kind == "WriteReply":
             job, takeover, accepted = fields["job"], fields["takeover"], fields["accepted"]
             # The resource acknowledges a duplicate of an accepted write, but does not apply it.
-            if takeover < newest and not (accepted and done_by.get(job) == takeover):
+            if accepted and done_by.get(job) == takeover:
+                continue
+            if takeover < newest and (tokens[takeover] < newest_token or takeover != last_user):
                 found.append(StaleWrite(peer, node, *arrived[job, takeover], accepted))
             if accepted:
-                done_by[job] = takeover
+                done_by[job] = last_user = takeover
     return found

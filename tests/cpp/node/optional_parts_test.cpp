@@ -425,7 +425,6 @@ TEST_CASE("command: a command reaches its handler in one step", "[node][command]
     CHECK(s.field(2, "durable.log").get_if<List>()->size() == 1);
     CHECK(s.asked(ActionKind::command) == 2);
     CHECK(s.effective(ActionKind::command) == 2);
-    CHECK(s.measures().unexplained_changes == 0);  // a command is not a fault
 }
 
 TEST_CASE("command: a command can be scheduled, triggered and replayed",

@@ -22,8 +22,8 @@ struct ManualMonitor {
     void set_view(std::int64_t at_ms, NodeId node, Role role, NodeId leader, Epoch epoch) {
         const View before = views[node - 1];
         views[node - 1] = {role, leader, epoch};
-        monitor.on_view(node, before, views[node - 1], ++step,
-                        {views, network, Instant{} + ms(at_ms)});
+        monitor.on_view(node, before, views[node - 1],
+                        {views, network, Instant{} + ms(at_ms), ++step});
     }
     void all_start() {
         for (NodeId node = 1; node <= views.size(); ++node) {
@@ -64,7 +64,6 @@ TEST_CASE("measures: the times of a Bully failover match a hand calculation",
     CHECK(s.measures().no_agreed_leader.to_ms() == 259.5);
     CHECK(s.measures().leaderships == 2);
     CHECK(s.measures().leader_changes == 1);
-    CHECK(s.measures().unexplained_changes == 0);
     CHECK(s.measures().candidacies == 2);
     CHECK(s.measures().split_brain.ns == 0);
     const Value shown = failovers_to_value(failovers);
@@ -189,23 +188,7 @@ TEST_CASE("measures: a paused leader does not count as acting until it resumes",
     CHECK(t.monitor.failovers()[0].by_fault);
     CHECK(t.monitor.failovers()[0].successor == no_node);  // no quorum follows it yet
     t.set_view(60, 2, Role::follower, 1, 1);
-    CHECK(t.monitor.failovers()[0].successor == 1);
-}
-
-TEST_CASE("measures: a leader change without a fault counts as unexplained", "[sim][measures]") {
-    ManualMonitor t(3);
-    t.all_start();
-    t.set_view(10, 1, Role::leader, 1, 1);
-    t.set_view(20, 1, Role::follower, no_node, 2);
-    t.set_view(20, 2, Role::candidate, no_node, 2);
-    t.set_view(30, 2, Role::leader, 2, 2);
-    CHECK(t.monitor.measures().leader_changes == 1);
-    CHECK(t.monitor.measures().unexplained_changes == 1);
-    CHECK_FALSE(t.monitor.failovers()[0].by_fault);
-    t.monitor.on_fault(Instant{} + ms(35), ++t.step);
-    t.set_view(40, 2, Role::down, no_node, 0);
-    t.set_view(50, 3, Role::leader, 3, 3);
-    CHECK(t.monitor.measures().unexplained_changes == 1);
+    CHECK(t.monitor.failovers().empty());  // nobody noticed
 }
 
 TEST_CASE("measures: a term without a winner is a split vote once a later term has a candidate",
@@ -366,49 +349,17 @@ TEST_CASE("measures: recovery is counted from the last fault to the agreement th
     t.set_view(14, 2, Role::follower, 3, 1);
     CHECK(t.monitor.recovery() == ms(14));  // without a fault, it counts from the start
     t.set_view(50, 3, Role::down, no_node, 0);
-    t.monitor.on_fault(Instant{} + ms(50), ++t.step);
+    t.monitor.on_fault(Instant{} + ms(50));
     CHECK(t.monitor.recovery() == std::nullopt);
     t.set_view(60, 2, Role::leader, 2, 2);
     t.set_view(65, 1, Role::follower, 2, 2);
     CHECK(t.monitor.recovery() == ms(15));
-    t.monitor.on_fault(Instant{} + ms(80), ++t.step);  // a fault without effect so far
+    t.monitor.on_fault(Instant{} + ms(80));  // a fault without effect so far
     CHECK(t.monitor.recovery() == ms(0));
     t.set_view(90, 1, Role::candidate, no_node, 3);  // now the fault has an effect
     CHECK(t.monitor.recovery() == std::nullopt);
     t.set_view(95, 1, Role::follower, 2, 2);
     CHECK(t.monitor.recovery() == ms(15));
-}
-
-TEST_CASE("measures: failures_survived counts the leaders that were lost to a fault and replaced",
-          "[sim][measures][fault]") {
-    Story s("raft", 5, Dict{}, Dict{{"seed", 1}});
-    REQUIRE(s.until_agreement(5000));
-    CHECK(s.measures().failures_survived == 0);
-    for (std::int64_t killed = 1; killed <= 2; ++killed) {
-        s.act(Dict{{"action", "crash"}, {"node", "leader"}});
-        CHECK(s.measures().failures_survived == killed - 1);
-        REQUIRE(s.until_agreement(5000));
-        CHECK(s.measures().failures_survived == killed);
-    }
-    s.act(Dict{{"action", "crash"}, {"node", "leader"}});  // two of five are not a majority
-    s.for_ms(5000);
-    CHECK(s.measures().failures_survived == 2);
-
-    // The successor fails too before there is agreement. Both failures count as survived in the
-    // end.
-    ManualMonitor t(3);
-    t.all_start();
-    t.set_view(10, 1, Role::leader, 1, 1);
-    t.set_view(20, 1, Role::down, no_node, 0);
-    t.set_view(30, 2, Role::leader, 2, 2);
-    t.set_view(40, 2, Role::paused, 2, 2);
-    t.set_view(50, 3, Role::leader, 3, 3);
-    CHECK(t.monitor.measures().failures_survived == 0);  // node 3 alone is no quorum
-    t.set_view(55, 1, Role::follower, 3, 3);
-    CHECK(t.monitor.measures().failures_survived == 2);
-    t.set_view(60, 3, Role::follower, no_node, 4);  // it steps down without a fault
-    t.set_view(70, 3, Role::leader, 3, 5);
-    CHECK(t.monitor.measures().failures_survived == 2);
 }
 
 TEST_CASE("measures: two leaders of one epoch are a violation, whenever they led",

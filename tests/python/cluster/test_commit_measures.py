@@ -63,6 +63,16 @@ def test_nothing_commits_while_the_leader_hears_nobody(kind: Any) -> None:
     assert cluster.metrics["no_commit_ms"] == 120
 
 
+@pytest.mark.parametrize("delay_ms", [51, 300])
+def test_a_healthy_cluster_on_long_links_can_commit(delay_ms: int) -> None:
+    cluster = led_by_1(el.presets["etcd"].make(3, log=True))
+    cluster.set_link(el.Link(one_way_delay_ms=delay_ms))
+    for value in range(5):
+        cluster.propose(value)
+        cluster.run_for(700)
+    assert cluster.metrics["no_commit_ms"] == 0
+
+
 def test_even_a_short_time_without_a_leader_counts() -> None:
     cluster = led_by_1(el.RaftLog(3))
     cluster.command(1, "Propose", value=1)
@@ -85,7 +95,8 @@ def test_a_failover_can_end_at_the_first_commit(kind: Any) -> None:
 
 def test_a_leader_that_resumes_in_time_commits_too() -> None:
     pause = el.experiments.pause(lasting_ms=30, until="committed")
-    result = el.sweep(el.RaftLog(3), experiment=pause, network=FIVE, trials=5, seed=1)
+    with pytest.warns(UserWarning, match="without a failover"):
+        result = el.sweep(el.RaftLog(3), experiment=pause, network=FIVE, trials=5, seed=1)
     assert result.column("committed_ms") == pytest.approx([30 + 10] * 5)
 
 

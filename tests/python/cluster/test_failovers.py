@@ -11,6 +11,7 @@ import pytest
 import electionlab as el
 from electionlab import actions, experiments
 from electionlab.sweeps.replay import start_trial
+from tests.support import FAIL_OVER
 
 FAULTS = {
     "crash": actions.crash("leader"),
@@ -45,12 +46,44 @@ def test_every_fault_of_the_initial_leader_at_time_0_is_a_failover(kind: Any, fa
         assert twin.failovers == [failover]
 
 
-def test_a_leader_that_comes_back_in_time_is_its_own_successor() -> None:
-    cluster = el.Cluster(el.Raft(3), initial_leader=1, seed=1)
-    cluster.isolate(1)
-    cluster.run(30)
-    cluster.heal()
-    assert [(f.successor, f.elected_ms) for f in cluster.failovers] == [(1, 30)]
+@pytest.mark.parametrize("kind", FAIL_OVER)
+def test_a_blip_that_nobody_notices_is_downtime_but_no_failover(kind: Any) -> None:
+    cluster = el.Cluster(kind(3), seed=1)
+    cluster.run_until_leader(agreed=True)
+    before = cluster.metrics
+    cluster.pause("leader", resume_after_ms=1)
+    cluster.run_for(1000)
+    assert cluster.metrics["failovers"] == before["failovers"]
+    assert cluster.metrics["no_leader_ms"] == pytest.approx(before["no_leader_ms"] + 1)
+
+
+def test_a_blip_that_is_noticed_late_begins_the_failover() -> None:
+    cluster = el.Cluster(el.Lease(1), initial_leader=1, seed=1)
+    cluster.pause(1, resume_after_ms=5000)
+    cluster.run(10_000)
+    assert [(f.lost_ms, f.by_fault) for f in cluster.failovers] == [(0, True)]
+
+
+@pytest.mark.parametrize("until", ["agreed", "horizon"])
+def test_a_sweep_of_blips_has_no_time_of_a_failover(until: Any) -> None:
+    pause = experiments.pause(lasting_ms=300, until=until, horizon_ms=20_000)
+    with pytest.warns(UserWarning, match="lasting_ms"):
+        result = el.sweep(el.Raft(5, election_timeout_ms=(1000, 2000)), experiment=pause, trials=3)
+    assert (result["no_leader_ms"] == 300).all()
+    with pytest.warns(UserWarning, match="none of the 3"):
+        assert np.isnan(result.estimate("agreed_ms").value)
+
+
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+@pytest.mark.parametrize("until", ["agreed", "horizon"])
+@pytest.mark.parametrize("measure", ["followed_ms", "no_majority_leader_ms"])
+def test_majorities_are_not_measured_where_a_service_elects(measure: str, until: Any) -> None:
+    crash = experiments.leader_crash(until=until, horizon_ms=10)
+    result = el.sweep(el.Lease(3), experiment=crash, trials=3, measures=[measure])
+    assert np.isnan(result.estimate(measure).value)
+    cluster = result.cluster(0, 0)
+    assert cluster.run_until_leader(agreed=True)
+    assert {**cluster.metrics, **vars(cluster.failovers[0])}[measure] is None
 
 
 def test_a_stale_leader_ends_no_failover() -> None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 import electionlab as el
 from electionlab import experiments
+from electionlab.traces.timeline import stale_writes
 
 
 @pytest.mark.parametrize("down_from_ms", [0, 1])
@@ -18,7 +21,6 @@ def test_agreement_does_not_wait_for_a_node_that_is_down(down_from_ms: float) ->
     cluster.run_for(3000)
     metrics = cluster.metrics
     assert metrics["failovers"][0]["agreed_ms"] is not None
-    assert metrics["failures_survived"] == 1
 
 
 def test_the_node_that_prevents_agreement_is_named() -> None:
@@ -73,6 +75,34 @@ def test_a_stalled_leader_does_not_count_as_acting_whatever_the_cause(cause: str
     assert 100 < cluster.metrics["no_leader_ms"] < 400
     assert cluster.metrics["split_brain_ms"] < 20
     assert cluster.agreed
+
+
+@pytest.mark.parametrize("scale", [0.01, 1, 100])
+@pytest.mark.parametrize(("write_ms", "down_ms"), [(10, 0), (70, 70)])
+def test_a_stall_scales_with_the_heartbeat(scale: float, write_ms: int, down_ms: int) -> None:
+    raft = el.RaftLog(
+        3, heartbeat_interval_ms=50 * scale, election_timeout_ms=(150 * scale, 300 * scale)
+    )
+    cluster = el.Cluster(raft, network=el.Network(one_way_delay_ms=scale), initial_leader=1, seed=1)
+    cluster.set_disk(1, write_ms * scale)
+    cluster.propose(7)
+    cluster.run_for(500 * scale)
+    assert cluster.metrics["no_leader_ms"] == pytest.approx(down_ms * scale)
+    assert not cluster.failovers
+
+
+@pytest.mark.parametrize("kind", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkRecipe, el.Lease])
+def test_the_only_agreed_leader_writes_nothing_stale(kind: Any) -> None:
+    cluster = el.Cluster(kind(3), resource=el.Resource(fencing="none"), initial_leader=3, seed=1)
+    cluster.run_for(500)
+    cluster.pause(3, resume_after_ms=2000)
+    cluster.run_for(3000)
+    assert cluster.agreed
+    before: Any = cluster.resource
+    cluster.run_for(1000)
+    after: Any = cluster.resource
+    assert after["accepted"] > before["accepted"]
+    assert after["stale"] == before["stale"] == len(stale_writes(cluster.trace))
 
 
 def test_an_ordinary_write_does_not_count_as_downtime() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -136,11 +137,30 @@ def test_a_callback_hears_of_every_leader_and_may_crash_it() -> None:
     cluster.on_leader_change(lambda leader: cluster.crash(leader, restart_after_ms=50))
     remove = cluster.on_leader_change(seen.append)
     cluster.run_for(2000)
-    assert len(seen) == cluster.metrics["leaderships"] > 4
+    assert len(seen) == cluster.metrics["leader_changes"] + 1 > 2
     assert [(s.node, s.at_ms) for s in seen] == [(f.leader, f.lost_ms) for f in cluster.failovers]
     remove()
+    known = len(seen)
+    cluster.isolate(seen[-1])
     cluster.run_for(1000)
-    assert len(seen) < cluster.metrics["leaderships"]
+    assert len(seen) == known <= cluster.metrics["leader_changes"]
+
+
+@pytest.mark.parametrize("loss", [0, 0.3])
+@pytest.mark.parametrize("kind", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkRecipe, el.Lease])
+def test_the_callback_the_count_and_the_leader_change_together(kind: Any, loss: float) -> None:
+    cluster = el.Cluster(kind(list("abcde")), seed=1)
+    seen: list[Leader] = []
+    named: list[Any] = []
+    cluster.on_leader_change(seen.append)
+    cluster.observe(lambda _: named.append(cluster.leader))
+    cluster.isolate(cluster.run_until_leader(agreed=True))
+    cluster.run_until_new_leader(agreed=True)
+    cluster.heal()
+    cluster.at(cluster.now + 500, el.actions.set_link(el.Link(loss_probability=loss)))
+    cluster.run_for(10_000)
+    assert seen == [node for node, _ in groupby(filter(None, named))]
+    assert len(seen) == cluster.metrics["leader_changes"] + 1 > 1
 
 
 def test_a_callback_hears_of_elections_by_hand_but_not_of_resuming() -> None:
@@ -154,6 +174,7 @@ def test_a_callback_hears_of_elections_by_hand_but_not_of_resuming() -> None:
     while cluster.leader is None:
         cluster.step()
     cluster.restart(3)
+    cluster.settle()
     assert seen == [2, 3]
 
 

@@ -345,7 +345,7 @@ def test_the_classroom_takes_three_light_nodes_of_five_for_a_minority() -> None:
     ids=repr,
 )
 @pytest.mark.parametrize("resource", [None, el.Resource()], ids=["alone", "with a resource"])
-def test_a_requested_handover_is_explained_and_recovery_counts_from_it(
+def test_recovery_counts_from_a_requested_handover(
     protocol: Any, command: str, fields: dict[str, Any], resource: Any
 ) -> None:
     cluster = warm(protocol, resource=resource, record=False)
@@ -355,18 +355,17 @@ def test_a_requested_handover_is_explained_and_recovery_counts_from_it(
     assert cluster.run(until=lambda c: c.agreed and c.view("leader") != old, within_ms=60_000)
     # With a resource, the messages of ZkLock take other times, and the old leader wins again.
     assert cluster.metrics["leader_changes"] == 1 or (protocol.name == "zk_lock" and resource)
-    assert cluster.metrics["unexplained_changes"] == 0
     assert cluster.metrics["recovery_ms"] == pytest.approx(cluster.now - 5000)
 
 
-def test_a_cancelled_kubernetes_elector_explains_the_change_and_its_own_return() -> None:
+def test_recovery_counts_from_the_return_of_a_cancelled_kubernetes_elector() -> None:
     cluster = warm(el.KubernetesLease(3))
     cluster.run(until=5000)
     cluster.command(1, "Cancel")
     cluster.run(until=60_000)
     cluster.command(1, "Run")
     assert cluster.run_until_leader(agreed=True) != 1
-    assert (cluster.metrics["leader_changes"], cluster.metrics["unexplained_changes"]) == (1, 0)
+    assert cluster.metrics["leader_changes"] == 1
     assert cluster.metrics["recovery_ms"] == pytest.approx(cluster.now - 60_000)
 
 
@@ -381,7 +380,7 @@ def test_a_cancelled_kubernetes_elector_explains_the_change_and_its_own_return()
     ],
 )
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
-def test_other_commands_and_refused_requests_explain_nothing(
+def test_recovery_ignores_other_commands_and_refused_requests(
     node: int, command: str, fields: dict[str, Any]
 ) -> None:
     cluster = warm(el.RaftLog(3))
@@ -390,11 +389,12 @@ def test_other_commands_and_refused_requests_explain_nothing(
     cluster.run(until=200)
     cluster.fire(2, "election")
     cluster.run(until=300)
-    assert (cluster.leader, cluster.metrics["unexplained_changes"]) == (2, 1)
+    assert cluster.leader == 2
+    assert cluster.metrics["recovery_ms"] > 200
 
 
-@pytest.mark.parametrize(("announces", "unexplained"), [(True, 0), (False, 1)])
-def test_a_python_protocol_can_announce_a_handover(announces: bool, unexplained: int) -> None:
+@pytest.mark.parametrize("announces", [True, False])
+def test_a_python_protocol_can_announce_a_handover(announces: bool) -> None:
     class Transfers(PythonRaft):
         commands = ("TakeOver",)
 
@@ -406,8 +406,8 @@ def test_a_python_protocol_can_announce_a_handover(announces: bool, unexplained:
     cluster = warm(Transfers(3))
     cluster.run(until=20)
     cluster.command(2, "TakeOver")
-    cluster.run(until=100)
-    assert (cluster.leader, cluster.metrics["unexplained_changes"]) == (2, unexplained)
+    assert cluster.run_until_new_leader(agreed=True) == 2
+    assert cluster.metrics["recovery_ms"] == pytest.approx(cluster.now - (20 if announces else 0))
 
 
 # --- labels ---------------------------------------------------------------------------------------

@@ -118,8 +118,8 @@ export class Menus extends Pane {
             page.ask({ do: "run_to", what, within_ms: typed.within_ms });
         };
         return [
-            jump("next leader change", "leader", 1, "n"),
-            jump("previous leader change", "leader", -1, "p"),
+            jump("next leader", "leader", 1, "n"),
+            jump("previous leader", "leader", -1, "p"),
             jump("next violation", "violation", 1, "v"),
             jump("previous violation", "violation", -1),
             ["go to the start", () => page.seek(0), { key: "Home" }],

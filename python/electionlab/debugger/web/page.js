@@ -343,7 +343,7 @@ export class Page {
         const events = this.jumps[kind].map((mark) => mark[0]);
         const found = way > 0 ? events.find((e) => e > here)
             : events.filter((e) => e < here).pop();
-        const what = kind === "leader" ? "leader change" : "violation";
+        const what = kind === "leader" ? "new leader" : "violation";
         this.say("");
         if (found !== undefined) return this.seek(found);
         if (way > 0 && !this.source.readOnly && !this.about.by_hand) {
