@@ -79,7 +79,8 @@ Facts SessionOptions::facts() const {
 
 Duration SessionOptions::usual_tick() const {
     const Duration least{(session_timeout.ns + 19) / 20};
-    return std::max(least, std::min(Duration{session_timeout.ns / 6}, seconds(2)));
+    // Round up, because a session would last a seventh tick if six were a nanosecond too short.
+    return std::max(least, std::min(Duration{(session_timeout.ns + 5) / 6}, seconds(2)));
 }
 
 EL_SMALL void SessionOptions::derive(const Value& given) {

@@ -40,6 +40,11 @@ def test_a_real_session_timeout_needs_no_second_option() -> None:
         assert copy.replace(session_timeout_ms=600).options["tick_ms"] == 100
 
 
+def test_the_rounding_of_a_derived_tick_does_not_lengthen_a_session() -> None:
+    result = el.sweep(el.ZkRecipe(3, session_timeout_ms=2000), trials=20, threads=1)
+    assert result["elected_ms"].max() < 2000 * 7 / 6 + 40  # a tick and four messages
+
+
 def test_a_given_time_stays_although_it_equals_the_default() -> None:
     lease = el.Lease(3, renew_interval_ms=50).replace(lease_ttl_ms=900)
     assert repr(lease) == "Lease(nodes=3, lease_ttl_ms=900, renew_interval_ms=50)"
