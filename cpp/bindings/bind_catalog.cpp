@@ -81,6 +81,11 @@ Value describe_value(const CatalogEntry& entry) {
     }
     return Value::Dict{{"name", d.about.name},
                        {"title", d.about.title},
+                       {"base_name", d.about.base_name},
+                       {"summary", d.about.summary},
+                       {"family", d.about.family},
+                       {"main_options", d.about.main_options},
+                       {"needs_fifo", d.about.needs_fifo},
                        {"source", d.about.source},
                        {"assumptions", d.about.assumptions},
                        {"cost", d.about.cost},
@@ -116,9 +121,7 @@ py::list entries(std::span<const CatalogEntry> catalogue) {
 void bind_catalog(py::module_& m) {
     m.def(
         "catalog", [] { return entries(catalog()); },
-        "Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, "
-        "weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, "
-        "peer_timers, disk, memory, options, invariants, properties.");
+        "Every protocol of the engine as a dictionary; see electionlab.protocols.Protocol.about.");
     m.def(
         "catalog_with_workload", [] { return entries(catalog_with_workload()); },
         "Like `catalog`, but for the protocols named NAME_with_workload, whose leaders write to a "
@@ -126,12 +129,15 @@ void bind_catalog(py::module_& m) {
     m.def(
         "load_protocol",
         [](const std::string& path) {
-            const std::string build = load_protocol(path);
-            return py::make_tuple(build, to_python(describe_value(find_protocol(build))));
+            py::dict entries_by_build;
+            for (const std::string& build : load_protocol(path)) {
+                entries_by_build[py::str(build)] = to_python(describe_value(find_protocol(build)));
+            }
+            return entries_by_build;
         },
         py::arg("path"),
-        "Loads the protocol in a library. Returns the engine's name for this build and a "
-        "dictionary as in `catalog`. See electionlab.protocols.load_protocol.");
+        "Loads the protocol in a library. Returns its entry as in `catalog`, and that of its "
+        "variant with a workload if it has one, by the engine's names for this build.");
     m.def(
         "check_options",
         [](const std::string& protocol, NodeId nodes, const py::dict& options,
@@ -163,7 +169,8 @@ void bind_catalog(py::module_& m) {
                 find_protocol(protocol).topology(from_python(options, "options"), nodes));
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
-        "The links between a protocol's members, as a dictionary: order, edges, directed.");
+        "The links between a protocol's members, as a dictionary: order, edges, directed, "
+        "uses_all_links.");
     m.def(
         "facts",
         [](const py::object& protocol, NodeId nodes, const py::dict& options) {

@@ -234,6 +234,10 @@ Holder<BoundReport> make_report(Arguments... arguments) {
 }  // namespace
 
 void bind_check(py::module_& m) {
+    m.def(
+        "step_in_words",
+        [](const py::dict& step) { return check::step_in_words(from_python(step, "step")); },
+        py::arg("step"), "Describes a step of a counterexample in a sentence.");
     py::class_<BoundReport, Holder<BoundReport>>(
         m, "CheckReport", py::custom_type_setup(report_references<BoundReport>),
         "The result of a finished check; see electionlab.check.")

@@ -127,12 +127,18 @@ void bind_trace(py::module_& m) {
         "The label and the sign of a message that the engine has not sent.");
     m.def(
         "epoch_text",
-        [](const std::string& protocol, Epoch epoch, const py::list& labels) {
-            return epoch_text(description_of(protocol).about, epoch,
-                              NodeLabels::from_all(from_python(labels, "labels")));
+        [](const py::object& protocol, Epoch epoch, const py::list& labels) {
+            const About about =
+                py::isinstance<py::str>(protocol)
+                    ? description_of(protocol.cast<std::string>()).about
+                    : About{.name = "",
+                            .title = "",
+                            .ballot_base = protocol.attr("ballot_base").cast<Epoch>()};
+            return epoch_text(about, epoch, NodeLabels::from_all(from_python(labels, "labels")));
         },
         py::arg("protocol"), py::arg("epoch"), py::arg("labels"),
-        "An epoch as a person reads it, such as '2.1' for a ballot of Paxos.");
+        "An epoch as a person reads it, such as '2.1' for a ballot of Paxos. The protocol is a "
+        "name in the catalogue or a UserProtocol.");
     m.attr("signs") = names_of<Sign>();
     m.attr("row_kinds") = names_of<RowKind>();
     m.attr("drop_reasons") = names_of<DropReason>();

@@ -73,7 +73,8 @@ class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this
                 .time_scale = time(2),
                 .detection_timer = own[3].cast<std::string>(),
                 .resign_command = own[4].cast<std::string>(),
-                .success = own[5].cast<bool>() ? Success::value : Success::leader};
+                .success = own[5].cast<bool>() ? Success::value : Success::leader,
+                .members_talk = object_of(options).attr("members_talk").cast<bool>()};
     }
 
     std::shared_ptr<const void> read_options(const Value& given, NodeId) const override {

@@ -172,24 +172,34 @@ struct Check {
     std::vector<std::string> invariants{};
     /// How often each fault may occur in one run. A crashed node may restart.
     int crashes = 0, lost_disks = 0, losses = 0, duplicates = 0, pauses = 0, partitions = 0;
-    std::optional<std::int64_t> max_epoch{};   ///< the highest term or ballot
+    std::optional<std::int64_t> max_epoch{};   ///< the highest term, or round of a ballot
     std::optional<std::int64_t> max_depth{};   ///< steps in one run
     std::optional<std::int64_t> max_copies{};  ///< identical messages in flight on one link
     std::int64_t max_states = 1'000'000;
 };
 
+/// A step of a counterexample.
+struct CheckedStep {
+    Value entries;  ///< the same entries as in Python's `Run.steps`
+};
+
+/// Describes a step in a sentence, such as "node 2: timer election fires".
+[[nodiscard]] std::string in_words(const CheckedStep& step);
+
 struct CheckResult {
     /// The name of the violated invariant. It is empty if the search found no violation.
     std::string violated{};
-    /// The steps that lead to the violation, as dictionaries. `in_words` formats one.
-    std::vector<Value> counterexample{};
+    std::vector<CheckedStep> counterexample{};  ///< the steps that lead to the violation
     std::int64_t states = 0;
+    /// The states in which a node leads. If there are none, the search saw no complete election.
+    std::int64_t with_leader = 0;
     bool exhausted = false;  ///< whether the search visited every state within the bounds
     std::vector<std::string> bounds_hit{};  ///< the bounds that cut off runs, such as "epoch"
 };
 
 /// Explores every order of events breadth-first, and stops at the first violation. Any timer may
-/// expire at any moment. An exception from a handler is passed on.
+/// expire at any moment. An exception from a handler is passed on. Throws if a bound allows no
+/// first step.
 [[nodiscard]] CheckResult check(const ProtocolChoice& protocol, const Check& settings = {});
 
 }  // namespace electionlab::api

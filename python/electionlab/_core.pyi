@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'trial_totals', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_measures', 'trial_totals', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -551,7 +551,7 @@ def actions_with(property: str) -> list[str]:
     """
 def catalog() -> list[typing.Any]:
     """
-    Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, invariants, properties.
+    Every protocol of the engine as a dictionary; see electionlab.protocols.Protocol.about.
     """
 def catalog_with_workload() -> list[typing.Any]:
     """
@@ -608,9 +608,9 @@ def draw_distribution(value: typing.Any, size: typing.SupportsInt | typing.Suppo
     """
     Samples a delay distribution exactly as the engine does, in milliseconds.
     """
-def epoch_text(protocol: str, epoch: typing.SupportsInt | typing.SupportsIndex, labels: list[typing.Any]) -> str:
+def epoch_text(protocol: typing.Any, epoch: typing.SupportsInt | typing.SupportsIndex, labels: list[typing.Any]) -> str:
     """
-    An epoch as a person reads it, such as '2.1' for a ballot of Paxos.
+    An epoch as a person reads it, such as '2.1' for a ballot of Paxos. The protocol is a name in the catalogue or a UserProtocol.
     """
 def exchange_at_once(stdin: typing.SupportsInt | typing.SupportsIndex, stdout: typing.SupportsInt | typing.SupportsIndex, line: bytes) -> tuple[int, bytes]:
     """
@@ -628,9 +628,9 @@ def judge_homework(cluster: Cluster, task: dict[str, typing.Any]) -> list[typing
     """
     Judges a run against a task's goals and rules. See electionlab.classroom.Task.judge.
     """
-def load_protocol(path: str) -> tuple[str, typing.Any]:
+def load_protocol(path: str) -> dict[str, typing.Any]:
     """
-    Loads the protocol in a library. Returns the engine's name for this build and a dictionary as in `catalog`. See electionlab.protocols.load_protocol.
+    Loads the protocol in a library. Returns its entry as in `catalog`, and that of its variant with a workload if it has one, by the engine's names for this build.
     """
 def load_timeout_policy(path: str) -> tuple[str, str]:
     """
@@ -687,9 +687,13 @@ def split_trials(protocol: typing.Any, nodes: typing.SupportsInt | typing.Suppor
     """
     Runs one repetition of multilevel splitting. sweep/splitting.h describes the result.
     """
+def step_in_words(step: dict[str, typing.Any]) -> str:
+    """
+    Describes a step of a counterexample in a sentence.
+    """
 def topology(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> typing.Any:
     """
-    The links between a protocol's members, as a dictionary: order, edges, directed.
+    The links between a protocol's members, as a dictionary: order, edges, directed, uses_all_links.
     """
 def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], *, watched: typing.SupportsInt | typing.SupportsIndex = 1, watcher: typing.SupportsInt | typing.SupportsIndex = 2, warm_up_ms: typing.SupportsFloat | typing.SupportsIndex, observe_ms: typing.SupportsFloat | typing.SupportsIndex, crash_after_ms: typing.Any, horizon_ms: typing.SupportsFloat | typing.SupportsIndex, seed: typing.SupportsInt | typing.SupportsIndex, first: typing.SupportsInt | typing.SupportsIndex = 0, trials: typing.SupportsInt | typing.SupportsIndex) -> dict[str, typing.Any]:
     """

@@ -246,10 +246,11 @@ def start(node: NodeLike, *, after_ms: float = 0.0) -> Action:
 def partition(*groups: NodesLike) -> Action:
     """Cuts every link between nodes of different groups, both ways.
 
-    A member that is in no group keeps all its links, and the cluster warns about it; use `cut` for
-    a partial partition. Earlier cuts stay until `heal`. If a group contains the word "leader", the
-    current leader is removed from all other groups. Inside `at_random`, omit the groups to have
-    them chosen at random. The groups may also be given as one list: ``[[1, 2], [3, 4, 5]]``.
+    A member or a service that is in no group keeps all its links, and the cluster warns about it;
+    use `cut` for a partial partition. Earlier cuts stay until `heal`. If a group contains the word
+    "leader", the current leader is removed from all other groups. Inside `at_random`, omit the
+    groups to have them chosen at random. The groups may also be given as one list:
+    ``[[1, 2], [3, 4, 5]]``.
 
     Raises:
         ValueError: There is only one group, or an empty one.

@@ -12,6 +12,7 @@
 
 #include "electionlab/core/errors.h"
 #include "electionlab/node/export.h"
+#include "electionlab/services/workload.h"
 #include "electionlab/system/system.h"
 
 namespace electionlab {
@@ -134,20 +135,28 @@ std::string build_name(const std::string& content) {
 
 }  // namespace
 
-std::string load_protocol(const std::string& path) {
+std::vector<std::string> load_protocol(const std::string& path) {
     const std::string content = read_checked_library(path);
-    const std::string build = build_name(content);
+    const std::string build = build_name(content), variant = build + " with a workload";
     auto& [lock, entries, by_name] = loaded_protocols;
     const std::lock_guard guard(lock);
-    auto known = by_name.find(build);
-    if (known == by_name.end()) {
+    if (!by_name.contains(build)) {
         void* const make = open_copy(path, content, "electionlab_protocol", "protocol");
         const AnyProtocol& protocol = *reinterpret_cast<const AnyProtocol* (*)()>(make)();
         check_library_name(path, protocol.describe().about.name);
-        known = by_name.emplace(build, &entries.emplace_back(protocol)).first;
+        by_name[build] = &entries.emplace_back(protocol);
+        if (protocol.describe().about.workload) {
+            by_name[variant] = &entries.emplace_back(with_workload(protocol));
+        }
     }
-    by_name[std::string(known->second->describe().about.name)] = known->second;
-    return build;
+    std::vector<std::string> builds;
+    for (const std::string& name : {build, variant}) {
+        if (const auto known = by_name.find(name); known != by_name.end()) {
+            by_name[std::string(known->second->describe().about.name)] = known->second;
+            builds.push_back(name);
+        }
+    }
+    return builds;
 }
 
 const CatalogEntry* find_loaded(std::string_view name) {

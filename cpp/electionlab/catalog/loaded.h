@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "electionlab/catalog/catalog.h"
 
@@ -18,7 +19,8 @@ namespace electionlab {
 /// to the one that was loaded last. Throws `InvalidArgument` if the file is cut short, contains no
 /// protocol, was compiled for another version of the engine, or uses the name of a built-in
 /// protocol, and always on Windows and in a browser.
-std::string load_protocol(const std::string& path);
+/// If the protocol declares `About::workload`, the name of that variant follows in the result.
+std::vector<std::string> load_protocol(const std::string& path);
 
 /// Finds a loaded protocol by its own name, or by the unique name that `load_protocol` returned.
 /// Returns nullptr if there is none.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "electionlab/core/errors.h"
+#include "electionlab/core/inlining.h"
 #include "electionlab/core/names.h"
 #include "electionlab/node/election_safety.h"
 #include "electionlab/sim/action.h"
@@ -228,7 +229,79 @@ std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId acto
     return steps;
 }
 
+std::string unquoted(const Value& value) {
+    const auto* text = value.get_if<std::string>();
+    return text != nullptr ? *text : show(value);
+}
+
+// Joins the texts of a list's items. A list inside it is joined with spaces.
+EL_SMALL std::string joined_groups(const Value& value, const char* separator) {
+    const auto* list = value.get_if<Value::List>();
+    if (list == nullptr) {
+        return unquoted(value);
+    }
+    std::string text;
+    for (const Value& item : *list) {
+        text += (text.empty() ? "" : separator) + joined_groups(item, " ");
+    }
+    return text;
+}
+
+EL_SMALL std::string event_in_words(const Value& step) {
+    const auto named = [](const Value& label) { return "node " + unquoted(label); };
+    const auto with_fields = [](const Value& name, const Value& fields) {
+        return unquoted(name) + (fields.keys().empty() ? "" : "(" + in_words(fields) + ")");
+    };
+    const Value& message = step["message"];
+    const std::string node = named(step["node"]), to = named(message["to"]);
+    const std::string sent =
+        with_fields(message["kind"], message["fields"]) + " from " + named(message["from"]);
+    switch (value_named<StepKind>("step", unquoted(step["step"]))) {
+        case StepKind::deliver:
+            return to + " receives " + sent;
+        case StepKind::drop_at_down:
+            return sent + " does not reach " + to;
+        case StepKind::lose:
+            return sent + " to " + to + " is lost";
+        case StepKind::duplicate:
+            return sent + " to " + to + " is duplicated";
+        case StepKind::fire:
+            return node + ": timer " + unquoted(step["timer"]) +
+                   (step["about"].is_null() ? "" : " about " + named(step["about"])) + " fires";
+        case StepKind::crash:
+            return node + " crashes";
+        case StepKind::restart:
+            return node + " restarts";
+        case StepKind::restart_empty:
+            return node + " restarts with an empty disk";
+        case StepKind::reboot:
+            return node + " crashes and restarts immediately";
+        case StepKind::pause:
+            return node + " pauses";
+        case StepKind::resume:
+            return node + " resumes";
+        case StepKind::partition:
+            return "the network is cut: " +
+                   joined_groups(step["groups"], step["one_way"] == Value(true) ? " -/-> " : " | ");
+        case StepKind::heal:
+            return "the network heals";
+        case StepKind::command:
+            return node + " gets the command " + with_fields(step["command"], step["fields"]);
+        case StepKind::tick:
+            return "time passes";
+        case StepKind::start:
+            break;
+    }
+    return node + " starts";
+}
+
 }  // namespace
+
+EL_SMALL std::string step_in_words(const Value& step) {
+    const auto* draw = step["draw"].get_if<std::int64_t>();
+    return event_in_words(step) +
+           (draw == nullptr ? "" : ", and draws " + show(*draw + 1) + " of " + show(step["of"]));
+}
 
 FaultBudget FaultBudget::from_value(const Value& value, NodeId actors, const NodeLabels& labels) {
     FaultBudget budget;
@@ -443,6 +516,57 @@ void Report::run() {
         }
     }
     add_bounds(result_.bounds_hit);
+    const auto is_found = [](const Witness& witness) { return witness.path.has_value(); };
+    if (!result_.bounds_hit.empty() && !result_.failure && !result_.interrupted &&
+        result_.violations.empty() && std::ranges::none_of(result_.witnesses, is_found)) {
+        require_first_step(result_.states);
+    }
+}
+
+// Throws if a bound keeps every node from handling its first message, timer or command. Faults,
+// starts and ticks do not count, because a search of nothing else says nothing about the protocol.
+// `states` is the size of the search, beyond which this function does not look.
+EL_SMALL void Report::require_first_step(std::int64_t states) {
+    const auto refuse = [](const char* name, const Value& value) {
+        invalid(name, show(value),
+                "allows no node to take a first step, so nothing would be checked; must be higher");
+    };
+    const Bounds& bounds = request_.space.bounds;
+    Space::Worker worker;
+    worker.ignores_step_predicates = true;
+    std::vector<std::uint32_t> state = space_->initial(worker);
+    for (std::int64_t depth = 0;; ++depth) {
+        // A reduction takes some steps without counting them.
+        if (bounds.depth == depth && (depth == 0 || request_.search.reduction != Reduction::full)) {
+            refuse("bounds.depth", depth);
+        }
+        std::vector<Transition> steps;
+        space_->expand(state, worker, steps);
+        const Transition* waits = nullptr;
+        for (const Transition& each : steps) {
+            const StepKind kind = each.step.kind;
+            if (kind == StepKind::deliver || kind == StepKind::fire || kind == StepKind::command ||
+                depth >= states) {
+                return;
+            }
+            waits = kind == StepKind::tick || kind == StepKind::start ? &each : waits;
+        }
+        if (waits == nullptr) {
+            break;
+        }
+        std::vector<std::uint32_t> next;
+        space_->build(state, *waits, next);
+        state = std::move(next);
+    }
+    if (worker.cut_off.epoch) {
+        refuse("bounds.epoch", *bounds.epoch);
+    } else if (worker.cut_off.elections) {
+        refuse("bounds.elections", *bounds.elections);
+    } else if (worker.cut_off.messages) {
+        refuse("bounds.messages", *bounds.messages);
+    } else if (worker.cut_off.time) {
+        refuse("timing.until_ms", request_.space.timing->until->to_ms());
+    }
 }
 
 // Appends to `bounds_hit` the reasons why the search was incomplete. This function checks the three
@@ -465,8 +589,16 @@ void Report::run_eventually(const Predicate& goal) {
     if (request_.space.symmetry) {
         invalid("symmetry", "true", "cannot be combined with a liveness check");
     }
+    if (const auto& depth = request_.space.bounds.depth) {
+        invalid("bounds.depth", std::to_string(*depth),
+                "does not apply to a liveness check, whose runs are endless; use bounds.states");
+    }
     liveness_ = search_lasso(*space_, goal, request_.search.progress);
     add_bounds(liveness_.bounds_hit);
+    if (!liveness_.bounds_hit.empty() && !liveness_.failure && !liveness_.interrupted &&
+        !liveness_.counterexample && liveness_.states > 0) {
+        require_first_step(liveness_.states);
+    }
 }
 
 Path Report::unrolled(int rounds) {

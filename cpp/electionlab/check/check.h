@@ -33,8 +33,12 @@ struct Request {
                               NodeId actors, const NodeLabels& labels = {});
 };
 
+/// Describes a step in a sentence. `step` is a dictionary from `Report::step_value`.
+[[nodiscard]] std::string step_in_words(const Value& step);
+
 /// Runs the model checker and holds its result. A report keeps the state space alive, so that the
-/// caller can inspect the states of a counterexample afterwards.
+/// caller can inspect the states of a counterexample afterwards. Both kinds of check throw
+/// `InvalidArgument` if they find nothing because a bound allows no first step.
 class Report {
  public:
     Report(std::unique_ptr<Rules> rules, Request request);
@@ -61,6 +65,7 @@ class Report {
 
  private:
     void add_bounds(std::vector<std::string>& bounds_hit) const;
+    void require_first_step(std::int64_t states);
     static std::int64_t count_ticks(const Path& path);
 
     std::unique_ptr<Rules> rules_;

@@ -189,6 +189,9 @@ Value::Dict about(const Cluster& cluster) {
         commands.emplace_back(Dict{{"name", command.name}, {"fields", std::move(fields)}});
     }
     return {{"protocol", protocol.about.name},
+            {"family", protocol.about.family},
+            {"summary", protocol.about.summary},
+            {"usual_leader", enum_name(cluster.facts().usual_leader)},
             {"epoch_word", protocol.about.epoch_word},
             {"members", cluster.members()},
             {"actors", cluster.actors()},

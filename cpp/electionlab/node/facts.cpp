@@ -20,6 +20,8 @@ EL_SMALL Value Facts::to_value() const {
                        {"resign_command", name(resign_command)},
                        {"success", enum_name(success)},
                        {"drawn_option", name(drawn_option)},
+                       {"members_talk", members_talk},
+                       {"timeouts_grow", timeouts_grow},
                        {"timers_drift", timers_drift},
                        {"periods_ms", std::move(periods_ms)},
                        {"leader_check_period_ms", time(leader_check_period)},

@@ -74,6 +74,10 @@ struct Facts {
     /// If that command names a successor in its field `to`, the nodes that it may name, best first.
     std::vector<NodeId> successors{};
     Success success = Success::leader;
+    /// False if the members send only to services, so that the links between them do not matter.
+    bool members_talk = true;
+    /// Whether timeouts grow with each false suspicion, so that mistakes have no steady rate.
+    bool timeouts_grow = false;
     /// The option that each run replaces with a seed of its own, such as a ring's `shuffle`.
     std::string drawn_option{};
 

@@ -34,7 +34,8 @@ EL_SMALL Value Topology::to_value(NodeId members) const {
     }
     return Value::Dict{{"order", std::move(nodes)},
                        {"edges", edges ? Value(std::move(pairs)) : Value()},
-                       {"directed", directed}};
+                       {"directed", directed},
+                       {"uses_all_links", uses_all_links}};
 }
 
 }  // namespace electionlab

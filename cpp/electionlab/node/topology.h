@@ -27,7 +27,7 @@ struct Topology {
     /// Returns a ring of `members` nodes in the order `clockwise`, which may be empty.
     static Topology ring(const std::vector<NodeId>& clockwise, NodeId members, bool directed);
 
-    /// Returns a dictionary with the keys order (never empty), edges and directed.
+    /// Returns a dictionary with the keys order (never empty), edges, directed and uses_all_links.
     [[nodiscard]] Value to_value(NodeId members) const;
 };
 

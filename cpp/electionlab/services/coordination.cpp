@@ -72,6 +72,7 @@ Facts SessionOptions::facts() const {
             .heartbeat_interval = {(ping.min + ping.max).ns / 2},
             .time_scale = session_timeout,
             .election_time = tick * 2 + connect_timeout.max,
+            .members_talk = false,
             .timers_drift = ping_interval.max.ns > 0,
             .periods = {tick},
             .reply_timeout = {connect_timeout.max, "connect timeout"}};

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from electionlab._core import PendingEvent
+from electionlab._core import PendingEvent, step_in_words
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
 from electionlab._util.text import counted
@@ -405,53 +405,11 @@ def _recorded_draws(steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     return draws
 
 
-def words(fields: Mapping[str, Any]) -> str:
-    """Formats fields as "name value, name value", as they appear in the lines of a trace."""
-    return ", ".join(
-        f"{name} ({words(value)})" if isinstance(value, Mapping) else f"{name} {value}"
-        for name, value in fields.items()
-    )
-
-
 def in_words(step: Mapping[str, Any]) -> str:
     """Describes a step of a `Run` in one line of text."""
-    if "draw" in step:
-        drawn = {name: value for name, value in step.items() if name not in ("draw", "of")}
-        return f"{in_words(drawn)}, and draws {step['draw'] + 1} of {step['of']}"
-    kind = step["step"]
-    if "message" in step:
-        m = step["message"]
-        what = m["kind"] + (f"({words(m['fields'])})" if m["fields"] else "")
-        return {
-            "deliver": f"node {m['to']} receives {what} from node {m['from']}",
-            "arrive_in_vain": f"{what} from node {m['from']} does not reach node {m['to']}",
-            "lose": f"{what} from node {m['from']} to node {m['to']} is lost",
-            "duplicate": f"{what} from node {m['from']} to node {m['to']} is duplicated",
-        }[kind]
-    node: Any = step.get("node")
-    if kind == "fire":
-        about = f" about node {step['about']}" if "about" in step else ""
-        return f"node {node}: timer {step['timer']}{about} fires"
-    if kind == "partition":
-        sign = " -/-> " if step["one_way"] else " | "
-        return "the network is cut: " + sign.join(
-            " ".join(str(n) for n in group) for group in step["groups"]
-        )
-    if kind == "act":
+    if step["step"] == "act":
         return f"by hand: {Action(step['action'])!r}"
-    if kind == "command":
-        return f"node {node} gets the command {step['command']}({words(step['fields'])})"
-    return {
-        "start": f"node {node} starts",
-        "tick": "time passes",
-        "heal": "the network heals",
-        "crash": f"node {node} crashes",
-        "restart": f"node {node} restarts",
-        "restart_empty": f"node {node} restarts with an empty disk",
-        "reboot": f"node {node} crashes and restarts immediately",
-        "pause": f"node {node} pauses",
-        "resume": f"node {node} resumes",
-    }[kind]
+    return step_in_words(dict(step))
 
 
 def _timer_name(step: Mapping[str, Any]) -> str:
@@ -630,5 +588,4 @@ __all__: Sequence[str] = [
     "in_words",
     "state_of",
     "take",
-    "words",
 ]

@@ -170,12 +170,7 @@ ROWS: dict[str, _Row] = {
     ),
     "raft": _Row(protocol=lambda: catalog.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
-        # The model checker explores ballots up to `epoch`. Node 3's first ballot is 1003, so this
-        # bound lets each of the three nodes run for election once.
-        protocol=lambda: catalog.MultiPaxos(3),
-        invariant=PER_EPOCH,
-        copies=1,
-        epoch=1003,
+        protocol=lambda: catalog.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1
     ),
     "viewstamped": _Row(
         protocol=lambda: catalog.Viewstamped(3), invariant=PER_EPOCH, copies=1, epoch=2

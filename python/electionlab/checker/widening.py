@@ -29,7 +29,7 @@ class _Level(NamedTuple):
     """The bounds and faults of one search.
 
     The levels limit elections and not epochs, because protocols number their epochs differently.
-    For example, the first ballot of Multi-Paxos is above 1000.
+    For example, every write raises the epoch of etcd's recipe.
     """
 
     elections: int | None
@@ -242,6 +242,16 @@ def not_tried_in_words(names: Sequence[str]) -> str:
     return ", ".join(_FAULT_WORDS[n][1] if n in _FAULT_WORDS else f"client {n}" for n in names)
 
 
+def idle_bounds(result: CheckResult) -> list[str]:
+    """Lists the user's bounds on epochs that cut off no run, as in a protocol without epochs."""
+    bounds = result._request["bounds"]
+    return [
+        f"{name} <= {bounds[name]}"
+        for name in ("epoch", "elections")
+        if bounds[name] is not None and name not in result.bounds_hit and not result.widened
+    ]
+
+
 def suggestions(result: CheckResult) -> list[str]:
     """Lists what a user can try after a check; see `CheckResult.suggestions`."""
     request, hit = result._request, result.bounds_hit
@@ -256,6 +266,9 @@ def suggestions(result: CheckResult) -> list[str]:
 def _suggest_after_violation(result: CheckResult) -> list[str]:
     run, protocol = result.counterexamples[0], result.protocol
     found = []
+    fifo = protocol.about["needs_fifo"] if isinstance(protocol, Protocol) else protocol.needs_fifo
+    if fifo and result._request["network"] != "fifo":
+        found.append("messages could overtake each other, but the protocol needs network='fifo'")
     if result._request["timing"] is None and any(step["step"] == "fire" for step in run.steps):
         has_epochs = protocol.about["epochs"] if isinstance(protocol, Protocol) else protocol.epochs
         if run.name == "one_leader_at_a_time" or not has_epochs:
@@ -292,6 +305,7 @@ __all__: Sequence[str] = [
     "Prices",
     "can_reduce",
     "faults_in_words",
+    "idle_bounds",
     "not_tried",
     "not_tried_in_words",
     "prices_of",

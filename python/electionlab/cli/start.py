@@ -42,6 +42,7 @@ from electionlab.cli.output import (
     write_file,
 )
 from electionlab.cluster.cluster import Cluster
+from electionlab.cluster.no_effect import surprises
 from electionlab.cluster.replay import read_only, replayed
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
@@ -220,6 +221,9 @@ def run(
         one_leader_at_a_time=one_leader,
         seed=seed,
     )
+    for _, _, action in actions:
+        for surprise in surprises(cluster, action, now=False):
+            typer.echo(f"Warning: {surprise}", err=True)
     if end_ms is not None:
         cluster.run(until=end_ms)
     elif not actions:

@@ -72,8 +72,8 @@ class Interventions:
     def partition(self, *groups: NodesLike) -> Event:
         """Cuts every link between different groups. Earlier cuts stay until `heal`.
 
-        A member that is in no group keeps its links, and a ``UsageWarning`` says so. For a partial
-        partition, use `cut`.
+        A member or a service that is in no group keeps its links, and a ``UsageWarning`` says so.
+        For a partial partition, use `cut`.
         """
         if not groups:
             raise ValueError("groups=(): must be two or more groups with nodes in each")

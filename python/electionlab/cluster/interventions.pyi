@@ -92,8 +92,8 @@ class Interventions:
     def partition(self, *groups: NodesLike) -> Event:
         """Cuts every link between different groups. Earlier cuts stay until `heal`.
 
-        A member that is in no group keeps its links, and a ``UsageWarning`` says so. For a partial
-        partition, use `cut`."""
+        A member or a service that is in no group keeps its links, and a ``UsageWarning`` says so.
+        For a partial partition, use `cut`."""
     def pause(self, node: NodeLike, *, resume_after_ms: float | None=None) -> Event:
         """Freezes a node, as a garbage collection pause or SIGSTOP would.
 

@@ -1,4 +1,4 @@
-"""Explains why an action that was performed by hand did not do what its caller expects."""
+"""Explains why an action does not do what its caller expects."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from electionlab._util.labels import Label
 
 _SYMBOLIC_TARGETS = ("leader", "follower", "random", "trigger")
+_LINK_FAULTS = ("partition", "cut", "set_link")
 
 
 def not_started(cluster: Cluster) -> set[Label]:
@@ -78,16 +79,21 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
     kind = action["action"]
     if kind in ("at", "when"):
         yield from surprises(cluster, action["do"], now=False)
+    elif kind == "at_random" and (fault := action["plan"]["do"])["action"] in _LINK_FAULTS:
+        if fault["action"] == "set_link" or fault.get("groups") or fault.get("sender"):
+            yield from surprises(cluster, fault, now=False)
+        elif not cluster.protocol.facts["members_talk"]:
+            yield (
+                f"a random {fault['action']} has no effect: it separates only members, but "
+                f"{_only_services(cluster)}; use isolate('random')"
+            )
     elif kind == "crash" and action.get("lose_disk") and action.get("restart_after_ms") is None:
         yield (
             "lose_disk=True has no effect without restart_after_ms; use restart(node, "
             "lose_disk=True)"
         )
-    elif kind == "cut" and _misses_every_edge(cluster, action, now=now):
-        yield (
-            f"cut has no effect: this ring or graph has no link from {action['sender']} to "
-            f"{action['receiver']}; protocol.topology.edges lists its links"
-        )
+    elif kind in ("cut", "set_link") and (why := _why_unused(cluster, action, now=now)):
+        yield f"{kind} has no effect: {why}"
     elif kind == "partition" and len(groups := action.get("groups") or ()) > 1:
         groups = [group if isinstance(group, (list, tuple)) else [group] for group in groups]
         named = [node for group in groups for node in group]
@@ -101,6 +107,14 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
                 "to all sides. Put them into a group, or use cut(one, other, both_ways=True) for a "
                 "partial partition"
             )
+        for label, name in _services(cluster).items():
+            if label not in named and name not in named:
+                talk = cluster.protocol.facts["members_talk"]
+                yield (
+                    f"partition: the {name} is in no group, so all sides still reach it"
+                    f"{'' if talk else ', and the members send nothing to each other'}. Put its "
+                    f"label {label!r} into a group, or use isolate(node)"
+                )
         sides = [[node for node in group if node not in _SYMBOLIC_TARGETS] for group in groups]
         if now and "leader" in {node for group in groups for node in group}:
             sides = [[node for node in side if node != cluster.leader] for side in sides]
@@ -111,27 +125,46 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
             )
 
 
-def _misses_every_edge(cluster: Any, cut: Mapping[str, Any], *, now: bool) -> bool:
-    """Whether a cut names only links on which the protocol never sends."""
-    protocol = cluster.protocol
-    # Ring skips dead neighbours and sends heartbeats to all, and a user's protocol may do so too.
-    if not isinstance(protocol, Protocol) or protocol.library:
-        return False
-    topology = protocol.topology
-    if topology.edges is None or protocol.name.removesuffix("_with_workload") == "ring":
-        return False
+def _services(cluster: Any) -> dict[Label, str]:
+    """Returns the kind of each service that takes part in the election, by its label."""
+    kinds = {node: cluster.actor_kind(node) for node in cluster.labels[cluster.protocol.nodes :]}
+    return {node: kind for node, kind in kinds.items() if kind != "resource"}
+
+
+def _only_services(cluster: Any) -> str:
+    services = (f"the {kind} (label {node!r})" for node, kind in _services(cluster).items())
+    return f"the members send only to {' and '.join(services)}"
+
+
+def _why_unused(cluster: Any, fault: Mapping[str, Any], *, now: bool) -> str | None:
+    """Says why the protocol sends on none of the links of a fault, or returns None if it may."""
 
     def ends(key: str) -> set[Any]:
-        nodes = cut[key] if isinstance(cut.get(key), (list, tuple)) else [cut.get(key)]
+        nodes = fault[key] if isinstance(fault.get(key), (list, tuple)) else [fault.get(key)]
         return {cluster.leader if now and node == "leader" else node for node in nodes}
 
-    senders, receivers = ends("sender"), ends("receiver")
+    protocol, senders, receivers = cluster.protocol, ends("sender"), ends("receiver")
+    others = (senders | receivers).difference(protocol.labels)
+    if not (senders and receivers) or others - {"leader", "follower"}:
+        return None
+    facts = protocol.facts
+    if not facts["members_talk"]:
+        return _only_services(cluster)
+    # A topology in Python is only for pictures, and a drawn one differs from run to run.
+    if others or not isinstance(protocol, Protocol) or facts["drawn_option"]:
+        return None
+    topology = protocol.topology
+    if topology.edges is None or protocol._topology()["uses_all_links"]:
+        return None
     edges = list(topology.edges)
-    if cut.get("both_ways") or not topology.directed:
+    if fault.get("both_ways") or not topology.directed:
         edges += [(b, a) for a, b in edges]
-    # The topology says nothing about a service, or about a node that the engine chooses.
-    are_members = senders | receivers <= set(topology.order)
-    return are_members and not any(a in senders and b in receivers for a, b in edges)
+    if any(a in senders and b in receivers for a, b in edges):
+        return None
+    return (
+        f"this ring or graph has no link from {fault['sender']} to {fault['receiver']}; "
+        "protocol.topology.edges lists its links"
+    )
 
 
 def _is_split(cluster: Cluster, nodes: list[Any]) -> bool:

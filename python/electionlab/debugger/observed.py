@@ -53,6 +53,8 @@ def saved_run(
     seed = None if isinstance(trace, ObservedTrace) else str(trace.seed)
     about = {
         "protocol": trace.protocol,
+        "family": trace._declared("family"),
+        "summary": trace._declared("summary"),
         "epoch_word": trace.epoch_word,
         "members": trace.nodes,
         "actors": trace.actors,

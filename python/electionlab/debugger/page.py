@@ -62,7 +62,7 @@ class SavedRun:
             return "it shows a real system"
         if self.trace.why_read_only:
             return "the engine could not reproduce or verify its trace"
-        if protocol["in_python"] and protocol["name"] == "program":
+        if getattr(self.trace._about.get("object"), "_is_program", False):
             return "a page cannot run your program"
         if protocol["in_python"]:
             return "its protocol is written in Python"
@@ -118,7 +118,7 @@ def checked_view(view: Any) -> View:
 
 def name_of(trace: Trace) -> str:
     """The default title of a run, such as "ZooKeeper's election recipe"."""
-    known = PROTOCOLS.get(trace.protocol.removesuffix("_with_workload"))
+    known = PROTOCOLS.get(trace._declared("base_name"))
     # A title in the catalog may go on with an explanation after a colon.
     name = known.about["title"].partition(":")[0] if known else trace.protocol.replace("_", " ")
     return f"{name[:1].upper()}{name[1:]}"

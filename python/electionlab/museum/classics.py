@@ -12,7 +12,7 @@ from electionlab.protocols.catalog import Bully, Paxos, Ring
 
 _PUNCTUAL_TIMING = Timing(tick_ms=10, one_way_delay_ms=10)
 _JITTERY_TIMING = Timing(tick_ms=5, one_way_delay_ms=(5, 10))
-_ONE_ROUND = Bounds(epoch=1003, copies=1)
+_ONE_ROUND = Bounds(epoch=1, copies=1)
 
 
 def _bully(**options: Any) -> Bully:

@@ -32,6 +32,7 @@ class Protocol:
         self, nodes: NodesArgument, kept: dict[str, Any], changes: dict[str, Any]
     ) -> None: ...
     def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...
+    def _topology(self) -> dict[str, Any]: ...
     def __eq__(self, other: object) -> bool: ...
     __hash__: ClassVar[None]  # type: ignore[assignment]
     @property
@@ -49,6 +50,7 @@ def given_options(options: Mapping[str, Any]) -> dict[str, Any]: ...
 def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...
 def own_policy(protocol: Any) -> TimeoutPolicy | None: ...
 def with_named_policy(options: Mapping[str, Any]) -> dict[str, Any]: ...
+def class_named(name: str) -> type[Protocol] | None: ...
 def epoch_word(protocol: object) -> str: ...
 def make_protocol(
     name: str, nodes: NodesArgument, options: dict[str, Any] | None = None
@@ -58,6 +60,8 @@ def loaded_class(build: str, library: str) -> type[Protocol]: ...
 
 class Raft(Protocol):
     """Raft leader election.
+
+    Each node waits for a random time, its timeout. Then it asks the others for votes.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
@@ -188,6 +192,8 @@ class Raft(Protocol):
 class Bully(Protocol):
     """Bully election.
 
+    The rule of Bully: the highest live node leads.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Bully(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -243,6 +249,8 @@ class Bully(Protocol):
 
 class Ring(Protocol):
     """Ring election with a collected list.
+
+    A list travels around the ring. The highest node on it will lead.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Ring(nodes=5), seed=7)
@@ -302,6 +310,8 @@ class Ring(Protocol):
 class LeLann(Protocol):
     """Le Lann's ring election: every id goes all the way round.
 
+    Every node's id travels around the ring once. The highest node leads.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.LeLann(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -340,6 +350,8 @@ class LeLann(Protocol):
 
 class ChangRoberts(Protocol):
     """Chang and Roberts' ring election: only greater ids are passed on.
+
+    Each node sends its id around the ring. A higher node stops it.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.ChangRoberts(nodes=5), seed=7)
@@ -380,6 +392,8 @@ class ChangRoberts(Protocol):
 class Franklin(Protocol):
     """Franklin's ring election: only local maxima stay active.
 
+    Each node compares itself with both neighbours. Only the highest of three goes on.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Franklin(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -418,6 +432,8 @@ class Franklin(Protocol):
 
 class Peterson(Protocol):
     """Peterson's and Dolev, Klawe and Rodeh's ring elections: n log n, one way.
+
+    Each node compares its id with those of two neighbours. About half give up each time.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Peterson(nodes=5), seed=7)
@@ -462,6 +478,8 @@ class Peterson(Protocol):
 class HirschbergSinclair(Protocol):
     """Hirschberg and Sinclair's ring election: probes that double their reach.
 
+    Each node asks its neighbours, then twice as far. A higher node stops it.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.HirschbergSinclair(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -500,6 +518,8 @@ class HirschbergSinclair(Protocol):
 
 class ItaiRodeh(Protocol):
     """Itai and Rodeh's election on anonymous rings: random ids.
+
+    These nodes have no ids, so each one draws a number at random.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.ItaiRodeh(nodes=5), seed=7)
@@ -545,6 +565,8 @@ class ItaiRodeh(Protocol):
 
 class FloodMax(Protocol):
     """FloodMax: the greatest id floods a graph, round by round.
+
+    In each round, every node passes on the highest id that it knows.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.FloodMax(nodes=5), seed=7)
@@ -597,6 +619,8 @@ class FloodMax(Protocol):
 
 class ZkRecipe(Protocol):
     """ZooKeeper's election recipe.
+
+    Each node creates a numbered entry, a znode. The smallest number leads.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.ZkRecipe(nodes=5), seed=7)
@@ -663,6 +687,8 @@ class ZkRecipe(Protocol):
 class ZkLock(Protocol):
     """ZooKeeper lock znode: Kafka's controller, YARN's active.
 
+    Each node tries to create the same entry, a znode. The first one leads.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.ZkLock(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -727,6 +753,8 @@ class ZkLock(Protocol):
 
 class Zab(Protocol):
     """Zab's fast leader election, discovery and new epoch.
+
+    Each node votes for the node with the newest data. A majority must agree.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Zab(nodes=5), seed=7)
@@ -794,6 +822,8 @@ class Zab(Protocol):
 class GarciaMolina(Protocol):
     """Garcia-Molina's Bully, with states and reorganisation.
 
+    Each node asks the higher ones whether they are alive. The highest one coordinates.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.GarciaMolina(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -834,6 +864,8 @@ class GarciaMolina(Protocol):
 
 class Invitation(Protocol):
     """Garcia-Molina's Invitation algorithm.
+
+    Each node leads its own group. Groups that meet are merged into one.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Invitation(nodes=5), seed=7)
@@ -882,6 +914,8 @@ class Invitation(Protocol):
 
 class Lease(Protocol):
     """Leases from a lease manager.
+
+    A manager grants leadership for a limited time. That is a lease.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Lease(nodes=5), seed=7)
@@ -936,6 +970,8 @@ class Lease(Protocol):
 
 class KubernetesLease(Protocol):
     """Kubernetes' leader election (client-go).
+
+    The leader's name is stored in one record. The leader must renew it in time.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.KubernetesLease(nodes=5), seed=7)
@@ -998,6 +1034,8 @@ class KubernetesLease(Protocol):
 class EtcdRecipe(Protocol):
     """etcd's election (clientv3/concurrency).
 
+    Each node writes a key with a lease. The oldest key leads.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.EtcdRecipe(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -1054,6 +1092,8 @@ class EtcdRecipe(Protocol):
 
 class Paxos(Protocol):
     """Paxos, single decree.
+
+    A node that wants to decide needs a majority twice: for a promise, and for a value.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Paxos(nodes=5), seed=7)
@@ -1118,6 +1158,8 @@ class Paxos(Protocol):
 class MultiPaxos(Protocol):
     """Multi-Paxos: leader election by Paxos.
 
+    Each node waits to hear from a leader. The first to time out asks for promises.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.MultiPaxos(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -1161,6 +1203,8 @@ class MultiPaxos(Protocol):
 
 class Viewstamped(Protocol):
     """Viewstamped Replication's view change.
+
+    The nodes take turns as leader. Each turn is a numbered view.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Viewstamped(nodes=5), seed=7)
@@ -1207,6 +1251,8 @@ class Viewstamped(Protocol):
 
 class RaftLog(Protocol):
     """Raft with its log, membership changes and snapshots.
+
+    The leader copies its log to the others. A majority must store each entry.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.RaftLog(nodes=5), seed=7)
@@ -1362,6 +1408,8 @@ class RaftLog(Protocol):
 class HeartbeatElection(Protocol):
     """Heartbeat election.
 
+    Each node sends heartbeats. The lowest node that is not suspected leads.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.HeartbeatElection(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -1431,6 +1479,8 @@ class HeartbeatElection(Protocol):
 class Swim(Protocol):
     """SWIM membership, lowest member leads.
 
+    Each node asks another whether it is alive. The lowest live node leads.
+
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Swim(nodes=5), seed=7)
     >>> leader = cluster.run_until_leader()
@@ -1482,6 +1532,8 @@ class Swim(Protocol):
 
 class Omega(Protocol):
     """Omega, communication-efficient.
+
+    Each node counts accusations. The node that was accused least leads.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Omega(nodes=5), seed=7)

@@ -26,7 +26,7 @@ from electionlab._util.optional import require
 from electionlab._util.validation import is_real, milliseconds, real_number, truth, whole_number
 from electionlab.delays import Delay, DelayLike
 from electionlab.model.network import plain
-from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.protocols.catalog import class_named
 
 Array = npt.NDArray[np.float64]
 
@@ -402,11 +402,13 @@ class Setting:
         self.protocol: str = definition["protocol"]
         self.nodes: int = definition["nodes"]
         self.definition = definition
+        cls = None if "class" in definition else class_named(self.protocol)
+        #: The protocol's entry in the catalogue. A protocol that is written in Python has none.
+        self.about: Mapping[str, Any] = cls.about if cls else {}
 
     def option(self, name: str) -> Any:
         """The value of a protocol option, or its default if it was not given."""
-        cls = PROTOCOLS.get(self.protocol)
-        defaults = {o["name"]: o["default"] for o in cls.about["options"]} if cls else {}
+        defaults = {o["name"]: o["default"] for o in self.about.get("options", ())}
         return self.definition["options"].get(name, defaults.get(name))
 
     @property
@@ -480,7 +482,8 @@ def _split_vote(point: Setting) -> float:
 
 def _chang_roberts(point: Setting) -> float:
     """The mean number of messages in a Chang-Roberts election, or NaN for other protocols."""
-    return chang_roberts_messages(point.nodes) if point.protocol == "chang_roberts" else math.nan
+    applies = point.about.get("family") == "chang_roberts"
+    return chang_roberts_messages(point.nodes) if applies else math.nan
 
 
 def _nfd_s(point: Setting) -> float:

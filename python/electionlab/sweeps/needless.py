@@ -161,8 +161,8 @@ def estimate_rate(
     A rate below ``negligible`` is not made more precise.
     """
     samplers = [_Sampler(protocol, setup, node, warm_up_ms, seed) for node in leaders]
-    # Omega's timeouts grow with every mistake, so its rate falls for as long as it runs.
-    grows = isinstance(protocol, Protocol) and "timeout_increment_ms" in protocol.options
+    # If timeouts grow with every mistake, the rate falls for as long as the cluster runs.
+    grows = protocol.facts["timeouts_grow"]
     unlike = "links or nodes differ" if leaders_differ and len(leaders) > 1 else ""
     drawn = _timeout_policies(protocol, setup)
     if "drawn_once" in drawn:
@@ -317,12 +317,10 @@ def _effective_size(weights: Array) -> float:
 
 def _stable_leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> list[Label]:
     """Returns the nodes that stay leader on a perfect network, or one of them if all are alike."""
-    # The user's code and Multi-Paxos may choose a timeout by the node's rank.
+    # A protocol or a policy may choose a timeout by the node's rank.
     differ = (
-        not isinstance(protocol, Protocol)
-        or protocol.library
+        protocol.facts["usual_leader"] != "any"
         or own_policy(protocol)
-        or protocol.options.get("patience", "random") != "random"
         or nodes_differ(protocol, make_config(**setup, seed=0))
     )
     found: dict[Label, None] = {}

@@ -37,10 +37,8 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
 
 def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, float, int, int]]:
     """Returns these periods in order, as (from_ms, to_ms, the leader's number, term)."""
-    if trace.protocol not in ("raft", "raft_with_workload"):
-        raise ValueError(
-            f"trace.protocol={trace.protocol!r}: must be 'raft' or 'raft_with_workload'"
-        )
+    if trace._declared("family") != "raft" or set(_HEARTBEAT_REPLIES) - set(trace.message_kinds):
+        raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft' or use its messages")
     within_ms = real_number("within_ms", within_ms, above=0, unit="milliseconds")
     options, members = trace.recipe["protocol"]["options"], trace.labels[: trace.nodes]
     config = {} if isinstance(members, range) else {"labels": list(members)}

@@ -74,8 +74,8 @@ def _take_answered_request(pending: dict[int, list[Row]], note: Note) -> list[Ro
 
 def answers(trace: Trace) -> pd.DataFrame:
     """Returns the client requests of a run and their outcomes; see `electionlab.Trace.answers`."""
-    if trace.protocol.removesuffix("_with_workload") != "raft_log":
-        raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft_log'")
+    if trace._declared("family") != "raft" or "AppendEntries" not in trace.message_kinds:
+        raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft_log' or use its notes")
     columns, kinds = trace._columns, trace._row_kinds
     crash = (columns["kind"] == kinds.index("view")) & (
         columns["role"] == trace._roles.index("down")

@@ -197,20 +197,20 @@ _Vote = tuple[float, int, Any, Any]
 
 def votes(trace: Trace) -> pd.DataFrame:
     """Returns who voted for whom; see `electionlab.Trace.votes`."""
-    name = trace.protocol.removesuffix("_with_workload")
+    family = trace._declared("family")
     if "observed" in trace.recipe:
         raise ValueError("votes: a trace of a real system does not record votes")
-    if name not in _VOTE_READERS or trace.recipe["protocol"].get("in_python"):
+    if family not in _VOTE_READERS:
         raise ValueError(
-            f"trace.protocol={trace.protocol!r}: votes are known only for the built-in "
+            f"trace.protocol={trace.protocol!r}: votes are known only for the families "
             f"{', '.join(_VOTE_READERS)}; trace.messages() shows what the nodes of any protocol "
             "sent"
         )
+    read, period = _VOTE_READERS[family]
     # A node repeats its vote if it is asked again. That is still one vote.
     first: dict[tuple[int, Any, Any], _Vote] = {}
-    for vote in _VOTE_READERS[name](trace):
+    for vote in read(trace):
         first.setdefault(vote[1:], vote)
-    period = "round" if name == "zab" else "epoch"
     types = {"time_ms": "float64", period: "int64", "voter": NODE, "candidate": NODE}
     return table(trace, list(first.values()), types)
 
@@ -264,12 +264,11 @@ def _zab_votes(trace: Trace) -> Iterator[_Vote]:
             yield row["time_ns"] / 1e6, fields["round"], row["node"], fields["vote"]["leader"]
 
 
+#: For each family that a protocol may declare, how to read its votes, and within what they count.
 _VOTE_READERS = {
-    "raft": _raft_votes,
-    "raft_log": _raft_votes,
-    "paxos": _paxos_votes,
-    "multi_paxos": _paxos_votes,
-    "zab": _zab_votes,
+    "raft": (_raft_votes, "epoch"),
+    "paxos": (_paxos_votes, "epoch"),
+    "zab": (_zab_votes, "round"),
 }
 
 

@@ -608,7 +608,7 @@ def test_the_fault_matrix_runs_from_the_command_line() -> None:
 def test_every_row_of_the_fault_matrix_can_be_checked() -> None:
     for row in ROWS.values():
         protocol = row.protocol()
-        el.check(protocol, row.invariant, bounds=el.checker.Bounds(depth=0), threads=1)
+        el.check(protocol, row.invariant, bounds=el.checker.Bounds(depth=1), threads=1)
 
 
 @pytest.mark.parametrize("where", ["progress", "predicate"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from typing import Any
 
 import electionlab as el
@@ -10,10 +11,17 @@ from tests.support import ROOT
 GOLDEN = ROOT / "tests/golden/python"
 
 
+def quiet_cluster(protocol: Any, **settings: Any) -> el.Cluster:
+    """All protocols get the same faults, even of links that some of them do not use."""
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", el.types.UsageWarning)
+        return el.Cluster(protocol, **settings)
+
+
 def golden_clusters(name: str) -> dict[str, el.Cluster]:
     clusters = {}
     for nodes, faults in [(1, False), (3, False), (5, True), (9, True)]:
-        cluster = el.Cluster(
+        cluster = quiet_cluster(
             el.protocols.make_protocol(name, nodes),
             seed=2014 + nodes,
             network=el.Network(
@@ -48,7 +56,7 @@ WITHOUT_TIMERS = {
 
 def run_with_every_fault(name: str) -> el.Cluster:
     """A run with every kind of fault in docs/reference/faults.md."""
-    cluster = el.Cluster(
+    cluster = quiet_cluster(
         el.protocols.make_protocol(name, 5),
         seed=1982,
         network=el.Network(

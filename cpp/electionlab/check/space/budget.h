@@ -77,7 +77,7 @@ struct Timing {
 /// Limits on the search. States beyond a bound are not explored, and the result names each bound
 /// that was hit.
 struct Bounds {
-    std::optional<Epoch> epoch{};            ///< highest term or ballot that a node may reach
+    std::optional<Epoch> epoch{};            ///< highest term, or highest round of a ballot
     std::optional<std::int64_t> depth{};     ///< maximum number of steps in a run
     std::optional<std::int64_t> messages{};  ///< maximum number of messages in flight
     /// The maximum number of identical messages in flight on a link. Further copies are dropped.

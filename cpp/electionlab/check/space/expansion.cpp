@@ -52,7 +52,7 @@ void Expansion::run() {
     }
     add_tick();
     add_partition_steps();
-    if (!space_.settings_.between.empty()) {
+    if (!space_.settings_.between.empty() && !worker_.ignores_step_predicates) {
         check_step_predicates(first);
     }
 }

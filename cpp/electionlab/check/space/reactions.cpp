@@ -1,5 +1,7 @@
 #include "electionlab/check/space/reactions.h"
 
+#include <algorithm>
+
 #include "electionlab/core/errors.h"
 
 namespace electionlab::check {
@@ -52,8 +54,9 @@ std::uint32_t Reactions::compute(LocalId local, Input input) {
             k.broken |= std::uint64_t{1} << checks_.node_invariant_bits[i];
         }
     }
+    const Epoch per_round = std::max<Epoch>(rules_.description().about.ballot_base, 1);
     k.exceeds_epoch_bound =
-        checks_.max_epoch && rules_.local(r.after).view.epoch > *checks_.max_epoch;
+        checks_.max_epoch && rules_.local(r.after).view.epoch / per_round > *checks_.max_epoch;
     const LocalInfo& before = rules_.local(local);
     const View& after = rules_.local(r.after).view;
     k.is_election = checks_.elections && before.up && after.epoch > before.view.epoch &&

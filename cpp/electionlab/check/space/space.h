@@ -108,6 +108,7 @@ class Space {
      public:
         CutOff cut_off;
         bool ignores_epoch_bound = false;
+        bool ignores_step_predicates = false;
         /// Whether transitions need fingerprints. If false, computing them may be skipped.
         bool needs_fingerprints = true;
         /// Whether to build every successor state and compute its fingerprint from scratch. Tests

@@ -37,7 +37,10 @@ About Bully::about() {
         .source = "Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982; textbook form",
         .assumptions = "bounded delay, crash faults only, no pauses, no partitions",
         .cost = "m(m+1)/2 ELECTION + m(m-1)/2 OK + n-2 COORDINATOR, m = nodes above the detector",
-        .weaknesses = "two leaders in a partition; no epoch to use as a fencing token"};
+        .weaknesses = "two leaders in a partition; no epoch to use as a fencing token",
+        .workload = true,
+        .family = "bully",
+        .summary = "The rule of Bully: the highest live node leads."};
 }
 
 EL_SMALL Facts Bully::facts(const Options& options, NodeId) {

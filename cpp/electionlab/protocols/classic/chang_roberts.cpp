@@ -16,7 +16,9 @@ About ChangRoberts::about() {
                 "nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no "
                 "epoch",
             .fails_over = false,
-            .max_nodes = 1'000'000};
+            .max_nodes = 1'000'000,
+            .family = "chang_roberts",
+            .summary = "Each node sends its id around the ring. A higher node stops it."};
 }
 
 View ChangRoberts::view(const State& s, const Context& ctx) {

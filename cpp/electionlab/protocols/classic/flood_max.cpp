@@ -179,7 +179,8 @@ About FloodMax::about() {
             .weaknesses =
                 "several leaders if the diameter is underestimated or the optimised variant's "
                 "rounds are too short; a leader's crash goes unnoticed; no epoch",
-            .fails_over = false};
+            .fails_over = false,
+            .summary = "In each round, every node passes on the highest id that it knows."};
 }
 
 EL_SMALL Facts FloodMax::facts(const Options& options, NodeId nodes) {

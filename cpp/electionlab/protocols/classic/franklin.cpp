@@ -7,18 +7,22 @@
 namespace electionlab {
 
 About Franklin::about() {
-    return {.name = "franklin",
-            .title = "Franklin's ring election: only local maxima stay active",
-            .source = "Franklin, CACM 25(5), 1982",
-            .assumptions =
-                "no message is lost, no node crashes; any delay; the cost holds only if links "
-                "deliver in order",
-            .cost =
-                "2n messages a round, at most floor(lg n) + 1 rounds, n to announce: at most "
-                "2n floor(lg n) + 3n",
-            .weaknesses =
-                "may never finish if a message is lost; a leader's crash goes unnoticed; no epoch",
-            .fails_over = false};
+    return {
+        .name = "franklin",
+        .title = "Franklin's ring election: only local maxima stay active",
+        .source = "Franklin, CACM 25(5), 1982",
+        .assumptions =
+            "no message is lost, no node crashes; any delay; the cost holds only if links "
+            "deliver in order",
+        .cost =
+            "2n messages a round, at most floor(lg n) + 1 rounds, n to announce: at most "
+            "2n floor(lg n) + 3n",
+        .weaknesses =
+            "may never finish if a message is lost; a leader's crash goes unnoticed; no epoch",
+        .fails_over = false,
+        .needs_fifo = true,
+        .summary =
+            "Each node compares itself with both neighbours. Only the highest of three goes on."};
 }
 
 void Franklin::on_start(State& s, const Context& ctx, Effects& effects) {

@@ -17,14 +17,17 @@ void GarciaMolinaOptions::validate(NodeId) const {
 }
 
 About GarciaMolina::about() {
-    return {.name = "garcia_molina",
-            .title = "Garcia-Molina's Bully, with states and reorganisation",
-            .source = "Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982, appendix I",
-            .assumptions = "bounded delay, crash faults only, no pauses, no partitions",
-            .cost = "8(n-1) when all start, 9n-16 when the highest crashes",
-            .weaknesses =
-                "takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a "
-                "fencing token"};
+    return {
+        .name = "garcia_molina",
+        .title = "Garcia-Molina's Bully, with states and reorganisation",
+        .source = "Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982, appendix I",
+        .assumptions = "bounded delay, crash faults only, no pauses, no partitions",
+        .cost = "8(n-1) when all start, 9n-16 when the highest crashes",
+        .weaknesses =
+            "takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a "
+            "fencing token",
+        .summary =
+            "Each node asks the higher ones whether they are alive. The highest one coordinates."};
 }
 
 EL_SMALL Facts GarciaMolina::facts(const Options& options, NodeId nodes) {

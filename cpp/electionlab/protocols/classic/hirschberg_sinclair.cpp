@@ -14,7 +14,8 @@ About HirschbergSinclair::about() {
         .weaknesses =
             "may never elect a leader if a message is lost; a leader's crash goes unnoticed; no "
             "epoch",
-        .fails_over = false};
+        .fails_over = false,
+        .summary = "Each node asks its neighbours, then twice as far. A higher node stops it."};
 }
 
 void HirschbergSinclair::on_start(State& s, const Context& ctx, Effects& effects) {

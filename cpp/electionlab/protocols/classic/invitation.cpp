@@ -45,7 +45,9 @@ About Invitation::about() {
         .weaknesses =
             "a coordinator on each side of a partition; group numbers cannot be used for fencing",
         .loose_epochs = true,
-        .epoch_word = "group"};
+        .epoch_word = "group",
+        .ballot_base = epoch_of({.counter = 1}),
+        .summary = "Each node leads its own group. Groups that meet are merged into one."};
 }
 
 EL_SMALL Facts Invitation::facts(const Options& options, NodeId nodes) {
@@ -59,17 +61,13 @@ EL_SMALL Facts Invitation::facts(const Options& options, NodeId nodes) {
             .reply_timeout = {options.answer_timeout, "answer timeout"}};
 }
 
-Epoch Invitation::epoch_of(const GroupNumber& group, NodeId members) {
-    Epoch digits = 10;
-    while (digits <= members) {
-        digits *= 10;
-    }
-    return group.counter * digits + group.coordinator;
+Epoch Invitation::epoch_of(const GroupNumber& group) {
+    return group.counter * 10 * max_nodes + group.coordinator;
 }
 
 View Invitation::view(const State& s, const Context& ctx) {
     const Memory& m = s.memory;
-    const Epoch epoch = epoch_of(m.group, ctx.members);
+    const Epoch epoch = epoch_of(m.group);
     const bool coordinates = m.group.coordinator == ctx.self;
     if (m.status == Status::normal) {
         return {coordinates ? Role::leader : Role::follower, m.group.coordinator, epoch};

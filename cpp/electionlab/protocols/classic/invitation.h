@@ -172,9 +172,9 @@ struct Invitation {
     static constexpr std::array<Invariant<Invitation>, 1> invariants();
     static std::vector<Property<Invitation>> properties();
     /// Encodes a group number as one integer, by appending the coordinator's id to the decimal
-    /// digits of the counter. For example, in a cluster of up to 9 nodes, the third group that node
-    /// 2 creates is encoded as 32.
-    static Epoch epoch_of(const GroupNumber& group, NodeId members);
+    /// digits of the counter. For example, the third group that node 2 creates is encoded as
+    /// 300002, and shown as 3.2.
+    static Epoch epoch_of(const GroupNumber& group);
 
  private:
     static void on(State& s, const Context& ctx, NodeId from, const AreYouCoordinator& m,

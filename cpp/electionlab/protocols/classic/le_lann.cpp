@@ -14,7 +14,8 @@ About LeLann::about() {
             .cost = "n^2 messages, no matter which nodes start",
             .weaknesses =
                 "nodes wait forever if an id is lost; a leader's crash goes unnoticed; no epoch",
-            .fails_over = false};
+            .fails_over = false,
+            .summary = "Every node's id travels around the ring once. The highest node leads."};
 }
 
 View LeLann::view(const State& s, const Context& ctx) {

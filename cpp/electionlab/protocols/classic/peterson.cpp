@@ -18,7 +18,11 @@ About Peterson::about() {
                 "announce",
             .weaknesses =
                 "may fail if messages are reordered; a leader's crash goes unnoticed; no epoch",
-            .fails_over = false};
+            .fails_over = false,
+            .needs_fifo = true,
+            .summary =
+                "Each node compares its id with those of two neighbours. About half give up each "
+                "time."};
 }
 
 void Peterson::on_start(State& s, const Context& ctx, Effects& effects) {

@@ -35,7 +35,9 @@ About Ring::about() {
             .source = "Tanenbaum and van Steen, Distributed Systems; Chang and Roberts, CACM 1979",
             .assumptions = "bounded delay, crash faults only, no partitions, a known ring",
             .cost = "2 x live messages per initiator (Theta(n^2) ids), as many acknowledgements",
-            .weaknesses = "two leaders in a partition; no epoch to use as a fencing token"};
+            .weaknesses = "two leaders in a partition; no epoch to use as a fencing token",
+            .workload = true,
+            .summary = "A list travels around the ring. The highest node on it will lead."};
 }
 
 EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {

@@ -61,7 +61,11 @@ About MultiPaxos::about() {
             .majority = true,
             .max_nodes = max_ballot_nodes,
             .epoch_word = "ballot",
-            .ballot_base = Ballot{.round = 1}.epoch()};
+            .ballot_base = Ballot{.round = 1}.epoch(),
+            .workload = true,
+            .family = "paxos",
+            .summary =
+                "Each node waits to hear from a leader. The first to time out asks for promises."};
 }
 
 EL_SMALL Facts MultiPaxos::facts(const Options& options, NodeId nodes) {

@@ -48,20 +48,24 @@ void PaxosOptions::validate(NodeId nodes) const {
 }
 
 About Paxos::about() {
-    return {.name = "paxos",
-            .title = "Paxos, single decree",
-            .source = "Lamport, Paxos Made Simple, SIGACT News 32(4), 2001, sections 2.2 to 2.5",
-            .assumptions =
-                "crash faults, durable promises and acceptances; timing matters only for liveness",
-            .cost = "4(n-1) messages with one proposer, and n-1 to tell all",
-            .weaknesses =
-                "duelling proposers may never finish; it chooses once, and nobody "
-                "replaces the node that was chosen",
-            .epochs = true,
-            .fails_over = false,
-            .max_nodes = max_ballot_nodes,
-            .epoch_word = "ballot",
-            .ballot_base = Ballot{.round = 1}.epoch()};
+    return {
+        .name = "paxos",
+        .title = "Paxos, single decree",
+        .source = "Lamport, Paxos Made Simple, SIGACT News 32(4), 2001, sections 2.2 to 2.5",
+        .assumptions =
+            "crash faults, durable promises and acceptances; timing matters only for liveness",
+        .cost = "4(n-1) messages with one proposer, and n-1 to tell all",
+        .weaknesses =
+            "duelling proposers may never finish; it chooses once, and nobody "
+            "replaces the node that was chosen",
+        .epochs = true,
+        .fails_over = false,
+        .max_nodes = max_ballot_nodes,
+        .epoch_word = "ballot",
+        .ballot_base = Ballot{.round = 1}.epoch(),
+        .family = "paxos",
+        .summary =
+            "A node that wants to decide needs a majority twice: for a promise, and for a value."};
 }
 
 EL_SMALL Facts Paxos::facts(const Options& options, NodeId nodes) {

@@ -36,7 +36,9 @@ About Viewstamped::about() {
             .epochs = true,
             .majority = true,
             .max_nodes = Viewstamped::Nodes::capacity,
-            .epoch_word = "view"};
+            .epoch_word = "view",
+            .workload = true,
+            .summary = "The nodes take turns as leader. Each turn is a numbered view."};
 }
 
 EL_SMALL Facts Viewstamped::facts(const Options& options, NodeId) {

@@ -160,7 +160,10 @@ About Zab::about() {
         .cost = "(n-1)(2n-1) to n(n-1)(n+1)/2 notifications when all start, then 7(n-1)",
         .weaknesses = "needs a majority; may wait a long time for a vote, because retries back off",
         .epochs = true,
-        .majority = true};
+        .majority = true,
+        .workload = true,
+        .family = "zab",
+        .summary = "Each node votes for the node with the newest data. A majority must agree."};
 }
 
 EL_SMALL Facts Zab::facts(const Options& options, NodeId) {

@@ -31,7 +31,8 @@ About HeartbeatElection::about() {
                 "two leaders in a partition and after every false alarm; no epoch to use as a "
                 "fencing token",
             .clock = "monotonic; wall with detector nfd_s",
-            .max_nodes = 1000};
+            .max_nodes = 1000,
+            .summary = "Each node sends heartbeats. The lowest node that is not suspected leads."};
 }
 
 EL_SMALL Facts HeartbeatElection::facts(const Options& options, NodeId) {

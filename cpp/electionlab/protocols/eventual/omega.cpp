@@ -26,14 +26,16 @@ About Omega::about() {
                 "one live node whose messages become timely, fair lossy links, durable counts",
             .cost = "n-1 ALIVE per interval once stable, all from the leader",
             .weaknesses = "two leaders in a partition and while it settles; no epoch",
-            .max_nodes = 1000};
+            .max_nodes = 1000,
+            .summary = "Each node counts accusations. The node that was accused least leads."};
 }
 
 EL_SMALL Facts Omega::facts(const Options& options, NodeId) {
     return {.usual_leader = UsualLeader::lowest,
             .heartbeat_interval = options.heartbeat_interval,
             .time_scale = options.timeout,
-            .detection_timer = "silence"};
+            .detection_timer = "silence",
+            .timeouts_grow = true};
 }
 
 void Omega::on_start(State& s, const Context& ctx, Effects& effects) {

@@ -37,7 +37,8 @@ About Swim::about() {
             .cost = "2 messages per node and period, regardless of n; no message for an election",
             .weaknesses = "views differ for a while; two leaders in a partition; no epoch",
             .clock = "monotonic",
-            .max_nodes = 1000};
+            .max_nodes = 1000,
+            .summary = "Each node asks another whether it is alive. The lowest live node leads."};
 }
 
 EL_SMALL Facts Swim::facts(const Options& options, NodeId nodes) {

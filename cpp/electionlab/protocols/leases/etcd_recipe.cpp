@@ -64,7 +64,9 @@ About EtcdRecipe::about() {
             "two leaders for a second, because clients time a session from the reply and poll for "
             "its end",
         .clock = "monotonic",
-        .epochs = true};
+        .epochs = true,
+        .workload = true,
+        .summary = "Each node writes a key with a lease. The oldest key leads."};
 }
 
 EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
@@ -74,6 +76,7 @@ EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
             .election_time = options.server_poll + options.deadline_poll + options.promote_extend +
                              options.retry_interval + options.watch_check,
             .resign_command = "Resign",
+            .members_talk = false,
             .timers_drift = true,
             .reply_timeout = {options.retry_interval, "retry interval"}};
 }

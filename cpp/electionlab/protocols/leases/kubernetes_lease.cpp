@@ -109,7 +109,10 @@ About KubernetesLease::about() {
             "does not fence; a leader keeps acting until RenewDeadline even if it sees another "
             "leader",
         .clock = "monotonic",
-        .epochs = true};
+        .epochs = true,
+        .workload = true,
+        .family = "kubernetes",
+        .summary = "The leader's name is stored in one record. The leader must renew it in time."};
 }
 
 EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
@@ -120,6 +123,7 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
         .election_time = capped_product(options.retry_period, 2 + options.jitter_percent / 100) +
                          options.request_timeout,
         .resign_command = "Cancel",
+        .members_talk = false,
         .timers_drift = true,
         .reply_timeout = {options.request_timeout, "request timeout"}};
 }

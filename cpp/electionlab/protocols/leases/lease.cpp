@@ -56,7 +56,9 @@ About Lease::about() {
                 "when it resumes",
             .clock = "monotonic",
             .epochs = true,
-            .epoch_word = "lease"};
+            .epoch_word = "lease",
+            .workload = true,
+            .summary = "A manager grants leadership for a limited time. That is a lease."};
 }
 
 EL_SMALL Facts Lease::facts(const Options& options, NodeId) {
@@ -65,6 +67,7 @@ EL_SMALL Facts Lease::facts(const Options& options, NodeId) {
             .time_scale = options.lease_ttl,
             .election_time = options.retry_interval.max,
             .resign_command = "Resign",
+            .members_talk = false,
             .timers_drift = true,
             .reply_timeout = {options.lease_ttl, "lease ttl"}};
 }

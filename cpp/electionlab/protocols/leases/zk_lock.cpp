@@ -71,12 +71,15 @@ About ZkLock::about() {
                 "paused leader may act after its session has expired",
             .epochs = true,
             .max_nodes = 1000,
-            .reply_timer = "silence"};
+            .reply_timer = "silence",
+            .workload = true,
+            .summary = "Each node tries to create the same entry, a znode. The first one leads."};
 }
 
 EL_SMALL Facts ZkLock::facts(const Options& options, NodeId) {
     Facts facts = options.sessions.facts();
     if (options.flavour != LockFlavour::kafka) {
+        facts.members_talk = options.flavour == LockFlavour::hdfs;  // to fence the previous leader
         facts.election_time += options.fence_timeout + options.rejoin_delay;
     }
     facts.resign_command = "Resign";

@@ -97,7 +97,9 @@ About ZkRecipe::about() {
                 "its session has expired",
             .epochs = true,
             .max_nodes = 1000,
-            .reply_timer = "silence"};
+            .reply_timer = "silence",
+            .workload = true,
+            .summary = "Each node creates a numbered entry, a znode. The smallest number leads."};
 }
 
 EL_SMALL Facts ZkRecipe::facts(const Options& options, NodeId) {

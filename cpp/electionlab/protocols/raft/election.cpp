@@ -190,17 +190,24 @@ WriteRules Raft<MaxNodes>::write_rules(const Options& options) {
 
 template <std::size_t MaxNodes>
 About Raft<MaxNodes>::about() {
-    return {.name = "raft",
-            .title = "Raft leader election",
-            .source = "Ongaro and Ousterhout, USENIX ATC 2014, sections 5.1, 5.2, 5.4.1",
-            .assumptions = "crash faults, durable votes; timing matters only for liveness",
-            .cost = "2(n-1) messages per attempt",
-            .weaknesses = "needs a majority; an isolated node inflates terms (see pre_vote)",
-            .clock = "monotonic",
-            .epochs = true,
-            .majority = true,
-            .epoch_word = "term",
-            .reply_timer = "election"};
+    return {
+        .name = "raft",
+        .title = "Raft leader election",
+        .source = "Ongaro and Ousterhout, USENIX ATC 2014, sections 5.1, 5.2, 5.4.1",
+        .assumptions = "crash faults, durable votes; timing matters only for liveness",
+        .cost = "2(n-1) messages per attempt",
+        .weaknesses = "needs a majority; an isolated node inflates terms (see pre_vote)",
+        .clock = "monotonic",
+        .epochs = true,
+        .majority = true,
+        .epoch_word = "term",
+        .reply_timer = "election",
+        .workload = true,
+        .family = "raft",
+        .summary =
+            "Each node waits for a random time, its timeout. Then it asks the others for votes.",
+        .main_options =
+            "election_timeout_ms heartbeat_interval_ms pre_vote check_quorum priorities"};
 }
 
 template <std::size_t MaxNodes>

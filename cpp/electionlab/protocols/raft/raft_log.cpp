@@ -21,6 +21,7 @@ About RaftLog::about() {
     about.assumptions = "crash faults, durable votes and entries; timing matters only for liveness";
     about.cost = "2(n-1) messages per attempt, and 2(n-1) per entry";
     about.max_nodes = Nodes::capacity;
+    about.summary = "The leader copies its log to the others. A majority must store each entry.";
     return about;
 }
 

@@ -71,5 +71,3 @@ export function download(name, text, type) {
 
 // The number of messages, timers and other events that are pending in a state.
 export const pendingIn = (state) => Object.keys(state.pending).length;
-
-export const family = (about) => about.protocol.replace(/_with_workload$/, "");

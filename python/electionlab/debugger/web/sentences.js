@@ -6,7 +6,7 @@
 
 import { epochShown, isTimeout, majorityOf, sidesOf } from "./animation.js";
 import { configurationOf, isJoint, membershipOf, newestConfiguration, votersOf } from "./cells.js";
-import { bisect, family } from "./elements.js";
+import { bisect } from "./elements.js";
 import { isRoutine } from "./marks.js";
 
 const COUNTS = ["none", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
@@ -17,49 +17,10 @@ export const listed = (list) =>
 
 // Returns the sentences about a protocol's main rule, which are shown before the first event.
 function rulesOf(about) {
-    const id = about.labelWord, first = about.name(1), last = about.name(about.members);
-    const byRank = {
-        bully: `The rule of Bully: the live node with the highest ${id} leads.`,
-        ring: `A list travels around the ring. The highest ${id} on it will lead.`,
-        le_lann: `Every ${id} travels around the ring once. The node with the highest ${id} leads.`,
-        chang_roberts: `Each node sends its ${id} around the ring. A node with a higher ${id} ` +
-            "stops it.",
-        franklin: `Each node compares its ${id} with both neighbours. Only the highest of three ` +
-            "goes on.",
-        peterson: `Each node compares its ${id} with those of two neighbours. About half give up ` +
-            "each time.",
-        hirschberg_sinclair: "Each node asks its neighbours, then twice as far. A higher node " +
-            "stops it.",
-        flood_max: `In each round, every node passes on the highest ${id} that it knows.`,
-        garcia_molina: "Each node asks the higher ones whether they are alive. The highest one " +
-            "coordinates.",
-        heartbeat_election: "Each node sends heartbeats. The lowest node that is not suspected " +
-            "leads.",
-        swim: "Each node asks another whether it is alive. The lowest live node leads.",
-    }[family(about)];
-    if (byRank) {
-        return [byRank, id === "name" &&
-            `Names are sorted, so ${first} is the lowest and ${last} the highest.`];
-    }
-    return [{
-        raft: "Each node waits for a random time, its timeout. Its ring shows how much is left.",
-        raft_log: "The leader copies its log to the others. An entry turns solid once committed.",
-        itai_rodeh: `These nodes have no ${id}s, so each one draws a number at random.`,
-        zk_recipe: "Each node creates a numbered entry, a znode. The smallest number leads.",
-        zk_lock: "Each node tries to create the same entry, a znode. The first one leads.",
-        zab: "Each node votes for the node with the newest data. A majority must agree.",
-        invitation: "Each node leads its own group. Groups that meet are merged into one.",
-        lease: "A manager grants leadership for a limited time. That is a lease.",
-        kubernetes_lease: "The leader's name is stored in one record. The leader must renew it " +
-            "in time.",
-        etcd_recipe: "Each node writes a key with a lease. The oldest key leads.",
-        paxos: "A node that wants to decide needs a majority twice: for a promise, and for a " +
-            "value.",
-        multi_paxos: "Each node waits to hear from a leader. The first to time out asks for " +
-            "promises.",
-        viewstamped: "The nodes take turns as leader. Each turn is a numbered view.",
-        omega: "Each node counts accusations. The node that was accused least leads.",
-    }[family(about)]];
+    const first = about.name(1), last = about.name(about.members);
+    const byRank = ["highest", "lowest"].includes(about.usual_leader);
+    return [about.summary, byRank && about.labelWord === "name" &&
+        `Names are sorted, so ${first} is the lowest and ${last} the highest.`];
 }
 
 // Walks through the events of a run. The narrators below ask it about the current event.
@@ -270,7 +231,8 @@ const services = (run) => ({
         `changed since node ${fields.client} read it, so ${run.who(node)} refuses its write.`),
 });
 
-const NARRATORS = { raft, raft_log: raft, bully };
+// By the family that a protocol declares.
+const NARRATORS = { raft, bully };
 
 // The ids of notes that are left out, of those about a client's request, which are told every
 // time, and of those that give the reason for a change of leader.
@@ -404,7 +366,7 @@ function tellEvent(run, narrator) {
         if (text) explains?.delete(row.node);
         tell(text, run.unchanged([row.node]));
     }
-    if (family(run.about) === "kubernetes_lease") {
+    if (run.about.family === "kubernetes") {
         tell(tellTakeover(run), run.unchanged(run.sends.map((row) => row.node)));
     }
     // In some protocols, every node starts as its own leader. That is not worth a sentence each.
@@ -444,7 +406,7 @@ export function sentencesOf(animation) {
     const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
         .sort((a, b) => a.event - b.event)
         .map((mark) => ({ at: states[mark.event - first].now, text: mark.label }));
-    const run = new Narration(animation), narrator = (NARRATORS[family(about)] ?? services)(run);
+    const run = new Narration(animation), narrator = (NARRATORS[about.family] ?? services)(run);
     const end = states.at(-1), say = (at, text, more) => text && found.push({ at, text, ...more });
     // Adds a sentence about a slightly later state. It is dropped if another sentence comes first.
     const later = (tell) => {

@@ -252,7 +252,7 @@ def fault_schedule(
     if not possible:
         return []
     chosen = draw.random.sample(possible, draw.random.randint(1, len(possible)))
-    diskless = protocol.name in DISKLESS and "crash" in chosen
+    diskless = isinstance(protocol, Protocol) and protocol.name in DISKLESS and "crash" in chosen
     if diskless:
         harmless = {*_HARMLESS_FAULTS, *(("crash",) if len(actors) > 2 else ())}
         chosen = [kind for kind in chosen if kind in harmless]

@@ -383,11 +383,12 @@ def _count_faults(faults: Mapping[str, int]) -> int:
 
 def _untolerated_faults(protocol: AnyProtocol) -> Sequence[str]:
     """Returns the kinds of fault that a protocol does not claim to tolerate."""
-    known = GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
-    own = protocol.untolerated if isinstance(protocol, UserProtocol) else ()
+    if isinstance(protocol, Protocol):
+        return GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
+    own = protocol.untolerated
     if not isinstance(own, (tuple, list)) or not all(kind in tuple(KINDS) for kind in own):
         raise ValueError(f"untolerated={own!r}: must be a tuple of some of {', '.join(KINDS)}")
-    return (*known, *own)
+    return own
 
 
 def _schedules(

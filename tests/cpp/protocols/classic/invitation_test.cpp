@@ -88,12 +88,12 @@ TEST_CASE("invitation: a starting node forms its own group, with a number never 
           "[invitation][safety]") {
     Node node = alone(2, 3);
     CHECK(node.effects.persists());
-    CHECK(node.view() == View{Role::leader, 2, 12});  // epoch 12 is group 1 of node 2
+    CHECK(node.view() == View{Role::leader, 2, 100002});  // group 1 of node 2
     node.restart();
     CHECK(node.effects.persists());
-    CHECK(node.view() == View{Role::leader, 2, 22});
-    CHECK(I::epoch_of({3, 7}, 9) == 37);
-    CHECK(I::epoch_of({3, 7}, 10) == 307);
+    CHECK(node.view() == View{Role::leader, 2, 200002});
+    CHECK(I::epoch_of({3, 7}) == 300007);
+    CHECK(I::epoch_of({3, max_nodes}) < I::epoch_of({4, 1}));
 }
 
 TEST_CASE("invitation: only a normal coordinator says that it coordinates", "[invitation]") {
@@ -184,7 +184,7 @@ TEST_CASE("invitation: a coordinator that accepts passes the invitation on to it
     CHECK(passed[0].second.group == GroupNumber{5, 4});
     REQUIRE(node.sent<I::Accept>().size() == 1);
     CHECK(node.sent<I::Accept>()[0].first == 4);
-    CHECK(node.view() == View{Role::follower, no_node, 54});
+    CHECK(node.view() == View{Role::follower, no_node, 500004});
     node.receive(3, I::Invite{{9, 3}});  // ignored, because the node is in state Election
     CHECK(node.effects.sends().empty());
 
@@ -207,22 +207,22 @@ TEST_CASE("invitation: a member becomes Normal on Ready, and forms its own group
         node.receive(3, I::Ready{9, {1, 3}, IdList{1, 3}});  // Ready for another group
         CHECK(node.state.memory.status == Status::reorganization);
         node.receive(3, I::Ready{9, {2, 3}, IdList{1, 3}});
-        CHECK(node.view() == View{Role::follower, 3, 23});
+        CHECK(node.view() == View{Role::follower, 3, 200003});
     }
     SECTION("the answer is overtaken") {
         node.receive(3, I::Ready{9, {2, 3}, IdList{1, 3}});
-        CHECK(node.view() == View{Role::follower, 3, 23});
+        CHECK(node.view() == View{Role::follower, 3, 200003});
         node.receive(3, I::Answer{call, true});
-        CHECK(node.view() == View{Role::follower, 3, 23});
+        CHECK(node.view() == View{Role::follower, 3, 200003});
     }
     SECTION("not answered") {
         node.expire(I::Timer::step);
-        CHECK(node.view() == View{Role::leader, 1, 21});
+        CHECK(node.view() == View{Role::leader, 1, 200001});
     }
     SECTION("answered, and then nothing") {
         node.receive(3, I::Answer{call, true});
         node.expire(I::Timer::timeout);
-        CHECK(node.view() == View{Role::leader, 1, 21});
+        CHECK(node.view() == View{Role::leader, 1, 200001});
     }
     SECTION("ready, and then nothing") {
         node.receive(3, I::Ready{9, {2, 3}, IdList{1, 3}});
@@ -234,7 +234,7 @@ TEST_CASE("invitation: a member becomes Normal on Ready, and forms its own group
         } else {
             node.receive(3, I::Answer{node.state.memory.call, false});
         }
-        CHECK(node.view() == View{Role::leader, 1, 21});
+        CHECK(node.view() == View{Role::leader, 1, 200001});
     }
 }
 
@@ -252,11 +252,11 @@ TEST_CASE("invitation: a merge includes the nodes that accept in time, and fails
     CHECK(node.view().role == Role::candidate);
     SECTION("ready") {
         node.receive(1, I::Answer{node.state.memory.call, true});
-        CHECK(node.view() == View{Role::leader, 3, 23});
+        CHECK(node.view() == View{Role::leader, 3, 200003});
     }
     SECTION("lost") {
         node.expire(I::Timer::step);
-        CHECK(node.view() == View{Role::leader, 3, 33});
+        CHECK(node.view() == View{Role::leader, 3, 300003});
         CHECK(node.state.memory.up.empty());
     }
 }
