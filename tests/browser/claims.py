@@ -345,7 +345,7 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"Nodes ran for election (\d+) times, and nobody won(?:; links are cut)?":
         lambda e, k: e.cluster.metrics["candidacies"] >= k,
     r"(\d+) % of all messages were lost":
-        lambda e, k: k >= 33 and e.cluster.network.loss_probability,
+        lambda e, k: k >= 33 and e.cluster.metrics["messages"]["sent"] >= 10,
     r"None of them has stepped down yet": lambda e: len(e.leaders) > 1,
     r"No node is running for election|No node has run for election yet": lambda e: not e.candidates,
     r"Node (\d) (.*), but (.*) still follows? it": lambda e, n, how, who: is_out(e, n, how)

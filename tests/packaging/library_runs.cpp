@@ -40,6 +40,7 @@ Dict run(const el::ProtocolChoice& protocol, el::NodeId initial_leader = el::no_
     copy = cluster;
     return {{"leaders", leaders},
             {"now", copy.now().to_ms()},
+            {"explanation", copy.explain().text},
             {"no_leader_ms", copy.metrics().no_leader.to_ms()},
             {"messages", copy.metrics().messages},
             {"failovers", copy.failovers().size()},

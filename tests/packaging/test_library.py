@@ -120,6 +120,7 @@ def test_the_same_seed_gives_the_same_run_as_in_python(
     assert results[name] == {
         "leaders": [leader or 0 for leader in leaders],
         "now": cluster.now,
+        "explanation": cluster.explain(),
         "no_leader_ms": cluster.metrics.no_leader_ms,
         "messages": cluster.metrics.messages["sent"],
         "failovers": len(cluster.failovers),

@@ -27,6 +27,7 @@ namespace ranges {
     }
 EL_OVER_RANGE(all_of)
 EL_OVER_RANGE(any_of)
+EL_OVER_RANGE(binary_search)
 EL_OVER_RANGE(count_if)
 EL_OVER_RANGE(find_if)
 EL_OVER_RANGE(is_sorted)
