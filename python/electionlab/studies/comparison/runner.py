@@ -97,7 +97,9 @@ class ProtocolBenchmark:
             self._measure_endings()
 
     def _run_seeds(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
-        return for_each_seed(play, runs, seed=self._plan.seed, threads=self._plan.threads)
+        return for_each_seed(
+            play, runs, seed=self._plan.seed, threads=self._plan.threads, progress=False
+        )
 
     def _record(
         self, figures: Mapping[tuple[str, str], Estimate], fault: str = "", n: int = 0

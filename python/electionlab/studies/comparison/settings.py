@@ -171,6 +171,7 @@ def about_of(protocol: Protocol | UserProtocol) -> dict[str, Any]:
     fails_over = bool(protocol.timers) if protocol.fails_over is None else protocol.fails_over
     return {
         "epochs": protocol.epochs,
+        "needs_fifo": protocol.needs_fifo,
         "fails_over": fails_over and protocol.facts["success"] == "leader",
     }
 
@@ -226,7 +227,7 @@ class Subject:
     @property
     def network(self) -> Network:
         """The network settings for all runs of this protocol."""
-        return Network(one_way_delay_ms=DELAY_MS, fifo=self.about.get("needs_fifo") or None)
+        return Network(one_way_delay_ms=DELAY_MS, fifo=self.about["needs_fifo"] or None)
 
 
 def labels_of(protocol: Protocol | UserProtocol) -> Sequence[Label]:
