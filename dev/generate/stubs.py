@@ -139,8 +139,8 @@ def protocols_stub(module: ModuleType) -> str:
         "    options: dict[str, Any]",
         "    _given: list[str]",
         "    _preset_times: Mapping[str, Any]",
-        "    def _given_options(self) -> dict[str, Any]: ...
-    def _changed_options(self) -> dict[str, Any]: ...",
+        "    def _given_options(self) -> dict[str, Any]: ...",
+        "    def _changed_options(self) -> dict[str, Any]: ...",
         "    def _init_with_preset(",
         "        self, nodes: NodesArgument, kept: dict[str, Any], changes: dict[str, Any]",
         "    ) -> None: ...",
