@@ -48,23 +48,28 @@ def engine_metrics(cluster: el.Cluster) -> dict[str, Any]:
 
 def acts_of(point: Any, trial: int) -> dict[int, Act]:
     """Returns the experiment's actions by their index, in the order in which they are due."""
-    form, acts = point.work.experiment, {}
-    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol)
-    for at_ms, index in _core.action_times(form, point.seed, trial):
-        action = form["moments"][index]["action"]
-        if isinstance(action, list):
-            action = action[trial % len(action)]
+    work, acts = point.work, {}
+    cluster = work.cluster(point.seed, trial, protocol=point.protocol)
+    setup = work.protocol, work.nodes, work.options, {**work.config, "seed": point.seed}
+    for at_ms, index, _, sides in _core.plan_trial(*setup, work.experiment, trial)[2]:
+        action = work.experiment["moments"][index].get("action", el.actions.isolate("leader"))
         cluster.run(at_ms)
+        if sides:
+            groups = [[cluster.labels[node - 1] for node in side] for side in sides]
+            assert cluster.leader in groups[0]
+            action = el.actions.partition(*groups)
         is_skipped, before = lacks_target(action, cluster), cluster.event_count
         if not is_skipped:
             cluster.act(action)
-        acts[index] = Act(cluster.now, before if is_skipped else before + 1, is_skipped)
+        acts[index] = Act(cluster.now, before if is_skipped else before + 1, is_skipped, action)
     return acts
 
 
 def row_differences(result: Any, experiment: Any, trial: int, run: Run) -> Iterator[str]:
-    expected = run.row(experiment, acts_of(result.points[0], trial))
-    for name in experiment.measures:
+    point = result.points[0]
+    expected = run.row(experiment, point.definition, acts_of(point, trial))
+    # Only a longer run can confirm lower bounds, so test_end_of_trials.py tests them.
+    for name in sorted({*experiment.measures} - {"lower_bounds"}):
         value = result[name].tolist()[trial]
         if isinstance(value, float) and math.isnan(value):
             value = None

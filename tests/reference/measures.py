@@ -22,6 +22,7 @@ class Act(NamedTuple):
     at_ms: float
     step: int
     is_skipped: bool
+    action: Any = None
 
 
 class Run:
@@ -356,19 +357,22 @@ class Run:
             committed = max(committed, log.committed)
         return None
 
-    def trial_end(self, until: str, start: int, last_step: int) -> int | None:
-        """The end of the first event, from the last action on, after which the goal holds."""
+    def goal(self, until: str, start: int) -> Callable[[int], Any]:
         committed = self.first_commit(start)
-        goal = {
+        return {
             "elected": self.is_led,
             "agreed": self.is_agreed,
             "committed": lambda i: committed is not None and i >= committed,
             "horizon": lambda i: False,
         }[until]
-        ends = {max(state.step, last_step): i for i, state in enumerate(self.states[:-1])}
-        return next(filter(goal, ends.values()), None)
 
-    def row(self, experiment: Any, acts: dict[int, Act]) -> dict[str, Any]:
+    def is_quiet_since(self, act: Act, has_random_faults: bool) -> bool:
+        """Whether the run ends with at least the shortest possible settling time."""
+        since_ms = self.ms(0, self.end) - 2 * self.rules.time_scale_ms
+        changes = [] if has_random_faults else [*self.gaps, *(i for i, *_ in self.leaderships)]
+        return all(ms <= since_ms for ms in [act.at_ms, *(self.ms(0, i) for i in changes)])
+
+    def row(self, experiment: Any, definition: Any, acts: dict[int, Act]) -> dict[str, Any]:
         """Returns the columns of a trial."""
         index, needs_failover = experiment.measured()
         due = list(acts.values()) or [Act(0, 0, False)]
@@ -377,17 +381,38 @@ class Run:
         if cause.is_skipped or (needs_failover and not has_failover):
             return {"measured": 0, "elected_ms": None, "no_leader_ms": None, "messages": 0}
         fault = self.moment(cause.step)
-        start = fault if index in acts else 0
-        losses = self.trial_losses(
-            getattr(experiment, "leader", None) is not None, bool(acts), fault
+        start = fault if acts else 0
+        config = definition["config"]
+        losses = self.trial_losses(config["initial_leader"] is not None, bool(acts), fault)
+        goal = self.goal(experiment.until, start)
+        end_ms, events = self.ms(0, self.end), last.step
+        limit_ms = self.ms(0, start) + experiment.horizon_ms
+        later = [self.began(lost) for lost in losses if self.began(lost) >= fault]
+        longest_ms = self.ms(0, later[0]) + experiment.horizon_ms if later else limit_ms
+        # The last state of each event, from the last action on.
+        ends = {max(state.step, due[-1].step): i for i, state in enumerate(self.states[:-1])}
+        done = [act.action for act in acts.values()]
+        is_complete = len(acts) == len(definition["experiment"]["moments"])
+        only_crashes = all(
+            each["action"] == "when"
+            or (each["action"] == "crash" and each.get("restart_after_ms") is None)
+            for each in done
         )
-        end = self.trial_end(experiment.until, start, due[-1].step)
-        if end is None:
-            later = [lost for lost in losses if self.began(lost) >= fault]
-            origin = self.began(later[0]) if later and experiment.until != "horizon" else start
-            end_ms, events = self.ms(0, origin) + experiment.horizon_ms, last.step
-        else:
-            end_ms, events = self.ms(0, end), self.states[end].step
+        has_trigger = any(each.get("do", {}).get("action") == "crash" for each in done)
+        is_random = bool(config["actions"]) or any(each["action"] == "at_random" for each in done)
+        ends_at_goal = is_complete and only_crashes and not (acts and self.is_led(ends[min(ends)]))
+        first = next(filter(goal, ends.values()), None)
+        if experiment.until == "horizon":
+            end_ms = limit_ms
+        elif not goal(self.end):
+            end_ms = longest_ms
+        elif ends_at_goal and (not has_trigger or self.ms(0, first) == end_ms):
+            end_ms, events = self.ms(0, first), self.states[first].step
+        elif end_ms > limit_ms:
+            # A failover that got more time may have turned out to be a blip.
+            end_ms = min(end_ms, limit_ms + experiment.horizon_ms)
+        elif not self.is_quiet_since(due[-1], is_random):
+            end_ms = limit_ms
         before, after = self.counts(start), self.counts(self.end)
         return {
             **self.trial_stages(losses, start, fault),
@@ -401,5 +426,5 @@ class Run:
             "messages": sum(row > self.states[start].row for row in rows_of(self.trace, "send")),
             "violated": bool(rows_of(self.trace, "violation")),
             "measured": 1,
-            "censored": end is None and experiment.until != "horizon",
+            "censored": not goal(self.end) and experiment.until != "horizon",
         }

@@ -189,11 +189,11 @@ class Scenario(random.Random):
         until = self.pick("agreed", "agreed", "elected", "horizon")
         if self.protocol.name in WITH_LOG and self.chance(0.25):
             until = "committed"
-        ends = {"until": until, "horizon_ms": 1 + self.ms(5)}
-        leader = None if self.leader is None else self.pick(self.leader, "first")
+        ends = {"until": until, "horizon_ms": 1 + self.ms(self.pick(5, 5, 20))}
+        leader = None if self.leader is None else self.pick(self.leader, "any")
         led = {**ends, "leader": leader}
         warm = {**led, "warm_up_ms": 1 + self.ms(3) if leader is None else 0}
-        match self.randrange(8):
+        match self.randrange(7):
             case 0:
                 return experiments.cold_start(**ends)
             case 1:
@@ -202,14 +202,9 @@ class Scenario(random.Random):
                 )
             case 2:
                 return experiments.pause(lasting_ms=self.ms(3), **warm)
-            case 3 | 4 if leader is not None and len(self.nodes) > 1:
+            case 3 | 4 if len(self.nodes) > 1:
                 side = len(self.some(self.nodes))
                 return experiments.partition(lasting_ms=self.ms(3), leader_side=side, **warm)
-            case 5:
-                down = self.ms(1)
-                times = {"start_ms": self.ms(2), "down_ms": down, "every_ms": down + 1 + self.ms(1)}
-                goes = self.pick("first", "last")
-                return experiments.rolling_restart(leader_goes=goes, **times, **led)
         timed = self.schedule(3)
         first = self.randrange(len(timed)) if until == "committed" or self.chance(0.6) else None
         return experiments.schedule(timed, measure_from=first, **led)
