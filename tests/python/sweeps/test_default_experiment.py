@@ -100,6 +100,15 @@ def test_the_default_leader_is_one_that_would_lead(kind: str) -> None:
     assert np.isfinite(result["elected_ms"]).all()
 
 
+def test_a_timeout_policy_that_ranks_the_nodes_decides_who_leads() -> None:
+    class HighestFirst(el.TimeoutPolicy):
+        def timeout(self, state: Any, node: Any) -> Any:
+            return 400 - 50 * node.rank
+
+    result = el.sweep(el.Raft(list("abc"), timeout_policy=HighestFirst()), trials=3)
+    assert set(result["old_leader"]) == {"c"}
+
+
 def test_an_elected_leader_fails_over_as_in_a_cluster_that_has_run_for_long() -> None:
     raft = el.Raft(5, priorities=[100, 50, 50, 50, 50])
     late = el.experiments.leader_crash(leader=None, warm_up_ms=3000)
