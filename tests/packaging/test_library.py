@@ -83,6 +83,7 @@ def test_the_programs_of_the_page_print_the_documented_output(project: Path, pro
         ("lease", el.Lease(5), None),
     ],
 )
+@pytest.mark.filterwarnings("ignore:cut has no effect")  # between the clients of a lease
 def test_the_same_seed_gives_the_same_run_as_in_python(
     results: Any, name: str, protocol: Any, initial_leader: int | None
 ) -> None:

@@ -28,6 +28,7 @@ from electionlab.plot import style
 from electionlab.plot.titles import headline
 from electionlab.plot.values import STRIP
 from electionlab.traces import timeline
+from tests.python.protocols.golden import quiet_cluster
 
 
 @pytest.fixture(autouse=True)
@@ -62,7 +63,7 @@ def two_leaders() -> el.Cluster:
 def random_faults(protocol: Any, seed: int, **options: Any) -> el.Cluster:
     """A run with random faults of every kind, until 1.5 s."""
     up = protocol.nodes // 2 + 1
-    cluster = el.Cluster(
+    cluster = quiet_cluster(
         protocol,
         seed=seed,
         network=el.Network(
