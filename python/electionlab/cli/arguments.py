@@ -16,15 +16,14 @@ import typer
 
 from electionlab import actions
 from electionlab._util.labels import NodesArgument
+from electionlab._util.validation import no_such
 from electionlab.actions import Action
 from electionlab.delays import DelayLike, percentiles
 from electionlab.model.network import Link, Network
-from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, class_named, make_protocol
+from electionlab.protocols.presets import presets
 
 _MS_PER_UNIT = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
-#: A run continues for at least this many ms after a client command (--command), so that the
-#: command's effect can be seen. The option --until overrides this.
-_COMMAND_MS = 500.0
 _BYTES_PER_UNIT = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
 _DURATION = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(us|ms|s|min|)")
 
@@ -147,15 +146,15 @@ def _parse_groups(name: str, text: str, example: str) -> tuple[list[list[int | s
     return groups, duration_ms(name, time)
 
 
-def _parse_option(protocol: str, text: str) -> tuple[str, Any]:
+def _parse_option(protocol: Protocol, text: str) -> tuple[str, Any]:
     """Parses a protocol option written as NAME=VALUE. The engine checks the value's range later."""
     name, equals, value = text.partition("=")
-    known = {o["name"]: o for o in PROTOCOLS[protocol].about["options"]}
+    known = {o["name"]: o for o in protocol.about["options"]}
     if not equals:
         raise ValueError(f"--option {text!r}: must be NAME=VALUE, such as {next(iter(known))}=...")
     if name not in known:
         raise ValueError(
-            f"{name}={value}: {protocol} has no such option; it has {', '.join(known)}"
+            f"{name}={value}: {protocol.name} has no such option; it has {', '.join(known)}"
         )
     kind = known[name]["type"]
     if kind == "ms":
@@ -180,12 +179,20 @@ def nodes_of(text: str) -> int | list[int | str]:
     return labels[0]
 
 
+def named_protocol(name: Any, nodes: NodesArgument, options: dict[str, Any]) -> Protocol:
+    """Builds the protocol with this name, or else the preset, whose options ``options`` change."""
+    if isinstance(name, str) and name in presets and name not in PROTOCOLS:
+        name, options = presets[name].protocol, {**presets[name].options, **options}
+    if not isinstance(name, str) or class_named(name) is None:
+        raise no_such("protocol", name, [*PROTOCOLS, *presets])
+    return make_protocol(name, nodes, options)
+
+
 def protocol_of(name: str, nodes: NodesArgument, options: Sequence[str]) -> Protocol:
-    """Builds the named protocol with options that are each written as NAME=VALUE."""
-    # This first call only validates the protocol's name and size. It must come first, because
-    # `_parse_option` needs a valid protocol name.
-    make_protocol(name, nodes)
-    return make_protocol(name, nodes, dict(_parse_option(name, text) for text in options))
+    """Builds the named protocol or preset with options that are each written as NAME=VALUE."""
+    # The name and the size are validated first, because `_parse_option` needs the protocol.
+    plain = named_protocol(name, nodes, {})
+    return named_protocol(name, nodes, dict(_parse_option(plain, text) for text in options))
 
 
 def with_node_options(
@@ -201,7 +208,7 @@ def with_node_options(
     by_node: dict[Any, dict[str, Any]] = {}
     for _, match in matches:
         if match:
-            by_node.setdefault(node_of(match[1]), {}).update([_parse_option(name, match[2])])
+            by_node.setdefault(node_of(match[1]), {}).update([_parse_option(protocol, match[2])])
     return protocol, by_node
 
 
@@ -280,17 +287,16 @@ class Faults:
         list[str] | None,
         _repeatable_option(
             "'NODE@TIME NAME FIELD=VALUE...'",
-            "Send a client's command, such as 'leader@1s Propose value=7'. By default the run "
-            f"then continues for at least {_COMMAND_MS:g}ms.",
+            "Send a client's command, such as 'leader@1s Propose value=7'.",
         ),
     ] = None
 
-    def actions(self) -> list[tuple[float, float, Action]]:
-        """Returns (start in ms, end in ms, action) for each fault and command, sorted by start."""
-        found: list[tuple[float, float, Action]] = []
+    def actions(self) -> list[tuple[float, Action]]:
+        """Returns (time in ms, action) for each fault and command, sorted by time."""
+        found: list[tuple[float, Action]] = []
 
-        def add(at_ms: float, action: Action, duration: float | None = None) -> None:
-            found.append((at_ms, at_ms + (duration or 0.0), actions.at(at_ms, action)))
+        def add(at_ms: float, action: Action) -> None:
+            found.append((at_ms, actions.at(at_ms, action)))
 
         builders: dict[str, tuple[str, Callable[[Any, float | None], Action]]] = {
             "crash": (
@@ -308,7 +314,7 @@ class Faults:
             extra = duration and f"NODE@TIME:{duration} such as 3@2s:300ms"
             for text in getattr(self, name) or ():
                 node, at_ms, after_ms = _node_at(f"--{name}", text, extra)
-                add(at_ms, make(node, after_ms), after_ms)
+                add(at_ms, make(node, after_ms))
         for text in self.partition or ():
             groups, at_ms = _parse_groups("--partition", text, "1,2/3,4,5@400ms")
             add(at_ms, actions.partition(*groups))
@@ -320,7 +326,7 @@ class Faults:
         for text in self.heal or ():
             add(duration_ms("--heal", text), actions.heal())
         for text in self.command or ():
-            add(*command_of(text, timed=True), _COMMAND_MS)
+            add(*command_of(text, timed=True))
         return sorted(found, key=lambda entry: entry[0])
 
 

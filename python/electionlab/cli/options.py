@@ -35,12 +35,12 @@ from electionlab.cli.arguments import (
 from electionlab.cli.output import reports_errors
 from electionlab.delays import Delay
 from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.protocols.presets import presets
 
 # --- options that several commands share ----------------------------------------------------------
 
-ProtocolName = Annotated[
-    str, typer.Argument(metavar="PROTOCOL", help=f"One of {', '.join(PROTOCOLS)}.")
-]
+PROTOCOL_NAMES = f"the protocols {', '.join(PROTOCOLS)}, or of the presets {', '.join(presets)}"
+ProtocolName = Annotated[str, typer.Argument(metavar="PROTOCOL", help=f"One of {PROTOCOL_NAMES}.")]
 Nodes = Annotated[
     str,
     typer.Option("--nodes", "-n", metavar="N|A,B,C", help="The number of nodes, or their labels."),

@@ -23,6 +23,7 @@ from electionlab.cli.arguments import (
     with_node_options,
 )
 from electionlab.cli.options import (
+    PROTOCOL_NAMES,
     AsJson,
     Heading,
     NodeOptions,
@@ -46,6 +47,7 @@ from electionlab.cluster.no_effect import surprises
 from electionlab.cluster.replay import read_only, replayed
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.protocols.presets import presets
 from electionlab.traces.file_format import read_trace_file
 from electionlab.traces.narration import narrate
 from electionlab.traces.trace import ReplayError
@@ -112,8 +114,7 @@ def run(
         list[str],
         typer.Argument(
             metavar="PROTOCOL|FILE",
-            help="A trace file, one or more .scenario files, or one of the protocols "
-            f"{', '.join(PROTOCOLS)}.",
+            help=f"A trace file, one or more .scenario files, or one of {PROTOCOL_NAMES}.",
         ),
     ],
     *,
@@ -175,6 +176,7 @@ def run(
       electionlab run raft -o election_timeout_ms=150:155 --delay 1:3 --loss 0.01 --until 2s
       electionlab run bully -n 4 --partition 1,2/3,4@300ms --heal 900ms --until 2s --quiet
       electionlab run ring --crash 3@200ms:500ms --plot ring.png --trace ring.jsonl
+      electionlab run kubernetes -n 3 --pause leader@10s:30s --quiet
       electionlab run raft --pause leader@300ms:400ms --json
       electionlab run raft_log -n 3 --command 'leader@1s Propose value=7' -o 2.pre_vote=true
       electionlab run ring.jsonl --quiet
@@ -217,11 +219,11 @@ def run(
         network=network,
         machine=machine,
         initial_leader=None if initial_leader is None else node_of(initial_leader),
-        actions=[action for _, _, action in actions],
+        actions=[action for _, action in actions],
         one_leader_at_a_time=one_leader,
         seed=seed,
     )
-    for _, _, action in actions:
+    for _, action in actions:
         for surprise in surprises(cluster, action, now=False):
             typer.echo(f"Warning: {surprise}", err=True)
     if end_ms is not None:
@@ -233,9 +235,34 @@ def run(
             f"The run had not settled at {cluster.now:g} ms, so its totals are lower bounds.",
             err=True,
         )
+    _refuse_faults_without_a_leader(cluster)
+    for at_ms, action in actions:
+        if at_ms > cluster.now:
+            kind = action["do"]["action"]
+            typer.echo(f"Warning: the run ended before --{kind} at {at_ms:g} ms", err=True)
     if trace is not None:
         write_file("trace", trace, cluster.trace.save)
     report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
+
+
+def _refuse_faults_without_a_leader(cluster: Cluster) -> None:
+    """Raises a ValueError if an action of the finished run named the leader while nobody led.
+
+    Such a run would otherwise pass for one that has survived the fault.
+    """
+    counts = cluster.fault_report["actions"].values()
+    if all(count["effective"] == count["asked"] for count in counts):
+        return
+    for row in cluster.trace:
+        if row.get("note") == "targets_leader" and row.get("node") is None:
+            cluster.seek(row["step"])
+            remedy = "name a node, choose another time, or give --initial-leader"
+            if cluster.protocol.facts["success"] == "value":
+                remedy = "name a node, because this protocol has no leader"
+            raise ValueError(
+                f"--{row['action']} leader@{cluster.now:g}ms: nobody leads at that time "
+                f"({cluster.explain()}); {remedy}"
+            )
 
 
 def _is_file_name(target: str) -> bool:
@@ -243,7 +270,8 @@ def _is_file_name(target: str) -> bool:
 
     A protocol's name always means the protocol, so a file called raft must be given as ./raft.
     """
-    return target not in PROTOCOLS and ("." in target or "/" in target or Path(target).exists())
+    is_known = target in PROTOCOLS or target in presets
+    return not is_known and ("." in target or "/" in target or Path(target).exists())
 
 
 def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:

@@ -79,8 +79,9 @@ def measure_lines(cluster: Cluster) -> list[str]:
             "elected_ms": "until elected",
             "agreed_ms": "until agreed",
         }
+        missing = "never" if failover == metrics["failovers"][-1] else "not before the next loss"
         values = ", ".join(
-            f"{words} " + (f"{failover[name]:.3f} ms" if _is_number(failover[name]) else "never")
+            f"{words} " + (f"{failover[name]:.3f} ms" if _is_number(failover[name]) else missing)
             for name, words in names.items()
         )
         lines.append(f"Node {failover['leader']} lost at {failover['lost_ms']:.3f} ms: {values}")

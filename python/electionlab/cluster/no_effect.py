@@ -33,6 +33,8 @@ def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> 
     if kind in ("isolate", *_core.actions_with("changes_cuts")):
         return _why_no_link_changed(action)
     if target in _SYMBOLIC_TARGETS and event.node is None:
+        if target == "leader" and cluster.protocol.facts["success"] == "value":
+            return "this protocol chooses a value, and has no leader; name a node"
         if target == "leader":
             return "no node leads now; call run_until_leader() first"
         if kind in ("restart", "resume"):

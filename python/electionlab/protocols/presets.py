@@ -40,11 +40,6 @@ class Preset:
     log_options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
     translate: Callable[..., dict[str, Any]] | None = dataclasses.field(default=None, repr=False)
 
-    @property
-    def available(self) -> bool:
-        """Whether the preset's protocol is in the catalogue of protocols."""
-        return self.protocol in PROTOCOLS
-
     def make(self, nodes: int, *, log: bool = False, **options: Any) -> Protocol:
         """Creates the protocol with the preset's options.
 

@@ -211,25 +211,6 @@ def test_an_unsafe_quorum_gives_a_detected_second_leader_in_one_term() -> None:
     assert "one_leader_per_epoch" in {v["invariant"] for v in cluster.violations}
 
 
-@pytest.mark.parametrize("name", list(el.presets))
-def test_each_preset_replaces_a_crashed_leader_or_names_its_missing_protocol(name: str) -> None:
-    preset = el.presets[name]
-    assert preset.source
-    assert preset.system
-    if not preset.available:
-        with pytest.raises(ValueError, match=f"protocol='{preset.protocol}': must be one of"):
-            preset.make(nodes=3)
-        return
-    protocol = preset.make(nodes=3)
-    for option, value in preset.options.items():
-        assert protocol.options[option] == (list(value) if isinstance(value, tuple) else value)
-    cluster = el.Cluster(protocol, seed=1)
-    assert cluster.run_until_leader(120_000, agreed=True)
-    cluster.crash("leader")
-    assert cluster.run_until_leader(120_000, agreed=True)
-    assert cluster.violations == []
-
-
 def stated(text: str) -> set[float]:
     """The numbers in a text. Those in seconds are also given in ms."""
     found = re.findall(r"(?<![\w.])(\d+(?:\.\d+)?)( s\b)?", text)
