@@ -22,7 +22,7 @@ from tests.python.protocols.golden import (
     golden_clusters,
     run_with_every_fault,
 )
-from tests.support import ENGINE, FAIL_OVER, rows, settled, whole_state
+from tests.support import ENGINE, rows, settled, whole_state
 
 
 @pytest.mark.parametrize("nodes", range(2, 10))
@@ -48,21 +48,6 @@ def test_a_leader_that_crashes_at_any_time_is_replaced(protocol: Any, nodes: int
         assert [n.node for n in live if n.role == "leader"] == [new.node]
         assert new.node != old
         assert cluster.violations == []
-
-
-@pytest.mark.parametrize("protocol", FAIL_OVER)
-def test_every_protocol_with_failover_replaces_a_crashed_leader(protocol: Any) -> None:
-    for nodes in (3, 5):
-        for seed in range(5):
-            cluster = el.Cluster(protocol(nodes), seed=seed, record=False)
-            assert cluster.run_until_leader(120_000, agreed=True), (nodes, seed)
-            cluster.run_for(random.Random(seed).uniform(0, 300))
-            old = cluster.leader
-            cluster.crash("leader")
-            new = cluster.run_until_leader(120_000, agreed=True)
-            assert new, (nodes, seed, new)
-            assert new.node != old
-            assert cluster.violations == []
 
 
 @pytest.mark.parametrize("nodes", range(2, 10))

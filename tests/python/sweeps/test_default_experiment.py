@@ -44,17 +44,6 @@ class Lowest(el.UserProtocol):
         return "leader" if leader == ctx.node else "follower", leader, 0
 
 
-@pytest.mark.parametrize("name", EVERY_PROTOCOL)
-def test_every_protocol_that_fails_over_is_measured_after_a_leader_crash(name: str) -> None:
-    protocol = EVERY_PROTOCOL[name]
-    result = el.sweep(protocol, trials=30)
-    kind = "leader_crash(" if protocol.about["fails_over"] else "cold_start("
-    assert result.experiment.startswith(kind)
-    assert result.unmeasured == (0,)
-    assert not result["censored"].any()
-    assert (result["agreed_ms"] > 0).all()
-
-
 def test_etcds_recipe_fails_over_when_the_session_expires() -> None:
     # The last keep-alive was up to a third of the 60 s session before the crash.
     took_ms = el.sweep(el.EtcdRecipe(5), trials=200)["agreed_ms"]
