@@ -637,7 +637,11 @@ def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
 
 @explained
 def at(at_ms: float, action: Action) -> Action:
-    """Schedules an action for a time, in milliseconds since the start of the run."""
+    """Schedules an action for a time, in milliseconds since the start of the run.
+
+    It follows the other events of that instant, as if you ran up to that time and then acted. An
+    action for the present instant comes before them.
+    """
     return _make_action("at", at_ms=at_ms, do=_nested_action(action, "a time and then "))
 
 

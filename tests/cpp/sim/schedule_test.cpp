@@ -29,9 +29,9 @@ Value with(const Value& action, std::int64_t seed = 1) {
 
 }  // namespace
 
-TEST_CASE("schedule: a timed action comes before all other events of its instant",
+TEST_CASE("schedule: a timed action comes after all other events of its instant",
           "[sim][schedule]") {
-    // Heartbeats are due every 10 ms. The crash at 20 ms comes before the heartbeat of that
+    // Heartbeats are due every 10 ms. The crash at 20 ms comes after the heartbeat of that
     // instant.
     Story s(
         "raft", 2, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 10}},
@@ -40,7 +40,7 @@ TEST_CASE("schedule: a timed action comes before all other events of its instant
     CHECK(s.role(1) == Role::leader);
     s.until(20);
     CHECK(s.role(1) == Role::down);
-    CHECK(s.sent("Heartbeat") == 1);
+    CHECK(s.sent("Heartbeat") == 2);
 }
 
 TEST_CASE("schedule: actions of one instant happen in the order given", "[sim][schedule]") {
@@ -236,7 +236,7 @@ TEST_CASE("plan: the repair of a link change restores each link's own settings",
                                         {"until_ms", 150}})}}});
     s.until(300);
     for (const TraceRow& r : s.rows(RowKind::deliver)) {
-        const bool changed = r.other_ns >= 100'000'000 && r.other_ns < 120'000'000;
+        const bool changed = r.other_ns > 100'000'000 && r.other_ns <= 120'000'000;
         const bool own = r.peer == 1 && r.node == 2;
         CAPTURE(r.at.ns, r.peer, r.node);
         REQUIRE(r.at.ns - r.other_ns == (changed ? 2 : own ? 30 : 5) * 1'000'000);

@@ -18,7 +18,7 @@ CATALOGUE = {name: kind(NODES) for name, kind in el.protocols.PROTOCOLS.items()}
 CATALOGUE |= {f"preset {name}": preset.make(NODES) for name, preset in el.presets.items()}
 
 
-def spellings(cluster: el.Cluster, end_ms: float) -> Iterator[list[Script]]:
+def spellings(cluster: el.Cluster, end_ms: float, is_quiet: bool) -> Iterator[list[Script]]:
     """Yields the ways to write each fault of the leader that lasts from now until `end_ms`."""
     node: Any = cluster.leader
     rest = [other for other in cluster.labels if other != node]
@@ -44,7 +44,8 @@ def spellings(cluster: el.Cluster, end_ms: float) -> Iterator[list[Script]]:
         script(actions.partition([node], rest), repair=actions.heal(node, rest, both_ways=True)),
         script(*(actions.cut(node, other, both_ways=True) for other in rest), repair=heal),
         script(actions.cut(rest, node), actions.cut(node, rest), repair=heal),
-        script(lose(1), repair=lose(0)),
+        # Unlike a cut, a change of a link spares the messages in flight.
+        *([script(lose(1), repair=lose(0))] if is_quiet else []),
     ]
 
 
@@ -57,22 +58,25 @@ def measures(cluster: el.Cluster, end_ms: float) -> dict[str, Any]:
 
 
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")  # Some links are never used.
+@pytest.mark.parametrize("is_quiet", [False, True])
 @pytest.mark.parametrize("name", CATALOGUE)
-def test_a_fault_gives_the_same_measures_however_it_is_written(name: str) -> None:
+def test_a_fault_gives_the_same_measures_however_it_is_written(name: str, is_quiet: bool) -> None:
     protocol = CATALOGUE[name]
     unit_ms = protocol.facts["time_scale_ms"] or 100
     healthy = el.Cluster(protocol, seed=1, record=False)
     assert healthy.run_until_leader(agreed=True)
-    # Unlike a cut, a change of a link spares the messages in flight, so there must be none.
-    healthy.run(healthy.now // 1 + 1.5)
-    while any(event.kind == "message" for event in healthy.pending):
-        healthy.run_for(1)
+    # A round time coincides with heartbeats.
+    healthy.run((healthy.now // 500 + 1) * 500 - 1)
+    earlier = healthy.fork()
+    healthy.run_for(1)
+    while is_quiet and any(event.kind == "message" for event in healthy.pending):
+        healthy.run_for(0.875)
     end_ms = healthy.now + 4 * unit_ms
-    for scripts in spellings(healthy, healthy.now + 2 * unit_ms):
+    for scripts in spellings(healthy, healthy.now + 2 * unit_ms, is_quiet):
         expected = None
         for script in scripts:
             timed = [actions.at(*each) for each in script]
-            direct, scheduled = healthy.fork(), healthy.fork()
+            direct, scheduled = earlier.fork(), earlier.fork()
             for at_ms, action in script:
                 direct.run(at_ms)
                 direct.act(action)
