@@ -19,8 +19,11 @@ class Ranked(el.UserProtocol):
 
     messages = ("Heartbeat",)
     timers = ("timeout", "heartbeat")
-    heartbeat_interval_ms = 50
     best = 1
+
+    def __init__(self, nodes: int, heartbeat_interval_ms: float = 50) -> None:
+        super().__init__(nodes)
+        self.heartbeat_interval_ms = heartbeat_interval_ms
 
     def memory(self, node: int) -> dict[str, Any]:
         return {"leader": None}
