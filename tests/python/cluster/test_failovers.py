@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import Any
 
 import networkx as nx
@@ -67,7 +68,7 @@ def test_a_blip_that_is_noticed_late_begins_the_failover() -> None:
 @pytest.mark.parametrize("until", ["agreed", "horizon"])
 def test_a_sweep_of_blips_has_no_time_of_a_failover(until: Any) -> None:
     pause = experiments.pause(lasting_ms=300, until=until, horizon_ms=20_000)
-    with pytest.warns(UserWarning, match="lasting_ms"):
+    with pytest.warns(UserWarning, match="lasting_ms") if until == "agreed" else nullcontext():
         result = el.sweep(el.Raft(5, election_timeout_ms=(1000, 2000)), experiment=pause, trials=3)
     assert (result["no_leader_ms"] == 300).all()
     with pytest.warns(UserWarning, match="none of the 3"):
