@@ -69,8 +69,8 @@ EL_SMALL std::optional<Instant> Settling::next_check(const Simulation& simulatio
     }
     const Monitor& monitor = simulation.monitor();
     const auto before = std::exchange(
-        leadership_, {monitor.measures().leaderships, monitor.elections().size(),
-                      monitor.acting().size(), monitor.agreed(), monitor.incumbent_is_agreed()});
+        leadership_, {monitor.measures().leaderships, monitor.losses(), monitor.acting().size(),
+                      monitor.agreed(), monitor.incumbent_is_agreed()});
     const Duration time = settling_time(simulation);
     const std::optional<Instant> since = std::exchange(since_, now);
     // The settling time may have grown, if it comes from the running timers.

@@ -191,7 +191,7 @@ TEST_CASE("chang_roberts: if the greatest id is lost, nobody leads until its own
 TEST_CASE(
     "chang_roberts: a node replaces the first smaller id with its own, and discards later ones",
     "[chang_roberts]") {
-    ChangRobertsNode node(3, 5, {{1, 3, 2, 5, 4}, {1}});
+    ChangRobertsNode node(3, 5, {{.order = {1, 3, 2, 5, 4}}, {1}});
     node.start();
     CHECK(node.sent<Election>().empty());
     CHECK(node.view() == View{Role::candidate, no_node, 0});

@@ -139,7 +139,7 @@ TEST_CASE("itai_rodeh: nodes with different numbers react alike to the same mess
     // Given the same random numbers and messages, two nodes differ only in their successor.
     for (std::uint64_t key = 1; key <= 50; ++key) {
         ItaiRodehNode a = node_of(1, {}, key);
-        ItaiRodehNode b = node_of(4, {{{3, 5, 4, 1, 2}, {}}, 0, 0}, key);
+        ItaiRodehNode b = node_of(4, {{{.order = {3, 5, 4, 1, 2}}, {}}, 0, 0}, key);
         const RandomStream stream{key + 1000};
         for (std::uint64_t i = 0; i < 40; ++i) {
             const Election m{uniform_integer(stream.word(4 * i), 1, 3),
@@ -234,7 +234,7 @@ TEST_CASE("itai_rodeh: greater ids are forwarded, smaller ones discarded and equ
 }
 
 TEST_CASE("itai_rodeh: hops are counted along the configured order", "[itai_rodeh]") {
-    const ItaiRodehOptions options{{{3, 1, 5, 2, 4}, {}}, 0, 0};
+    const ItaiRodehOptions options{{{.order = {3, 1, 5, 2, 4}}, {}}, 0, 0};
     CHECK(options.before(5, 0, 5) == 5);
     CHECK(options.before(5, 2, 5) == 3);
     CHECK(options.before(5, 3, 5) == 4);

@@ -143,7 +143,7 @@ TEST_CASE("le_lann: a lost id leaves the nodes behind it undecided, but misleads
 
 TEST_CASE("le_lann: a node that is woken by an id sends its own id before it forwards that one",
           "[le_lann]") {
-    LeLannNode node(2, 3, {{3, 1, 2}, {1}});
+    LeLannNode node(2, 3, {{.order = {3, 1, 2}}, {1}});
     node.start();
     CHECK(node.sent<LeLann::Election>().empty());
     CHECK(node.view() == View{Role::candidate, no_node, 0});
