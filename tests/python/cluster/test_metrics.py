@@ -105,6 +105,15 @@ def test_the_only_agreed_leader_writes_nothing_stale(kind: Any) -> None:
     assert after["stale"] == before["stale"] == len(stale_writes(cluster.trace))
 
 
+def test_a_proposal_that_waits_for_a_stalled_leader_is_no_request() -> None:
+    cluster = el.Cluster(el.RaftLog(3), initial_leader=1, seed=1)
+    cluster.set_disk(1, 60)
+    cluster.propose(1, node=1)
+    cluster.at(1, el.actions.command(1, "Propose", value=2))
+    cluster.run_for(500)
+    assert cluster.metrics["recovery_ms"] == cluster.metrics["no_leader_ms"] > 0
+
+
 def test_an_ordinary_write_does_not_count_as_downtime() -> None:
     machine = el.Machine(write_delay_ms=5)
     cluster = el.Cluster(el.MultiPaxos(5), seed=1, initial_leader=1, machine=machine)
