@@ -27,7 +27,13 @@ from electionlab._util.validation import (
     whole_number,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.experiments import ColdStart, Experiment, Partition, default_experiment
+from electionlab.experiments import (
+    ColdStart,
+    Experiment,
+    LeaderCrash,
+    Partition,
+    default_experiment,
+)
 from electionlab.model.network import Machine, Network
 from electionlab.model.timeout_policy import watch_parameters
 from electionlab.model.user_protocol import UserProtocol
@@ -52,8 +58,12 @@ _MIN_REPETITIONS = 16
 #: The search is given up if no run of this many repetitions has reached the threshold.
 _MAX_EMPTY_REPETITIONS = 64
 _MAX_EXAMPLES = 5
+#: Each repetition has its own range of trial numbers.
+_TRIALS_PER_REPETITION = 1 << 32
 #: With a larger relative error, a few repetitions decide the value, so their spread proves little.
 _MAX_TRUSTED_ERROR = 0.25
+#: This many trials run both as in a sweep and as in splitting, and the counts may differ by 1 %.
+_COMPARED_TRIALS = 200
 
 # One repetition, as ``_core.split_trials`` returns it.
 _Repetition = dict[str, Any]
@@ -180,7 +190,8 @@ def tail(
         above_ms: The threshold, counted from the fault. Must be above 0.
         measure: "agreed_ms", "elected_ms" or, for a protocol with a log, "committed_ms".
         experiment: The fault, by default that of `sweep`: a crash of the leader. The measurement
-            must start at its last action. Its ``until`` and ``horizon_ms`` are not used.
+            must start at its last action. Its ``until`` and ``horizon_ms`` are not used. It must
+            begin a failover at once, and last until it is noticed, as the default pause does.
         network: As for `sweep`.
         machine: As for `sweep`.
         machines: As for `sweep`.
@@ -204,7 +215,8 @@ def tail(
             found, or some trials could not be measured.
 
     Raises:
-        ValueError: An argument is invalid, or almost no trial can be measured.
+        ValueError: An argument is invalid, almost no trial can be measured, or a sample of plain
+            trials shows that the fault is a blip or removes the leader only later.
     """
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(5)")
@@ -216,6 +228,7 @@ def tail(
     most = whole_number("max_repetitions", max_repetitions, _MIN_REPETITIONS, 10**6)
     seed = whole_number("seed", seed, 0, 2**63 - 1)
     threads = system.usable_threads(whole_number("threads", threads, 0, 1024))
+    given = experiment
     if isinstance(experiment, Partition) and experiment.lasting_ms is not None:
         if not isinstance(experiment.lasting_ms, str) and np.min(experiment.lasting_ms) < above_ms:
             raise ValueError(
@@ -225,12 +238,13 @@ def tail(
         experiment = experiment.replaced(lasting_ms=None)
     experiment = _check_experiment(protocol, experiment)
     ending = experiment.replaced(until=_UNTIL_BY_MEASURE[measure], horizon_ms=above_ms)
-    (point,) = make_points(
-        Base(protocol, ending, network, machine, faults, options, machines), [{}], seed
-    )
+    base = Base(protocol, ending, network, machine, faults, options, machines)
+    (point,) = make_points(base, [{}], seed)
     warn_if_changed = watch_parameters([own_policy(protocol)])
     work = point.work
     assert work is not None
+    if given is not None:
+        _check_against_sweep(given, base, point, measure, above_ms)
     with (
         count_progress(progress, "repetition") as on_progress,
         _splitter(point, work.config, particles, threads) as run,
@@ -315,6 +329,43 @@ def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | Non
     return given
 
 
+def _check_against_sweep(
+    given: Experiment, base: Base, point: Point, measure: str, above_ms: float
+) -> None:
+    """Refuses a fault for which splitting would not measure what a sweep does.
+
+    Splitting times the wait from the fault until the cluster first has a leader. A sweep counts
+    from the leader's loss, and leaves out blips. Only running the protocol shows if these differ.
+    """
+    is_final = isinstance(given, LeaderCrash) and given.restart_after_ms is None
+    if is_final or isinstance(given, ColdStart):
+        return
+    whole = given.replaced(until=_UNTIL_BY_MEASURE[measure], horizon_ms=None)
+    work = make_points(dataclasses.replace(base, experiment=whole), [{}], 0)[0].work
+    assert work is not None
+    assert point.work is not None
+    # The first level, one nanosecond, shows whether the fault itself begins a failover.
+    levels_ms = (1e-6, min(above_ms, work.experiment["horizon_ms"]))
+    with _splitter(point, point.work.config, _COMPARED_TRIALS, 1) as run:
+        splits = [run([level_ms], range(1, 2), lambda _: None)[0] for level_ms in levels_ms]
+    rows = work.run(point.seed, _TRIALS_PER_REPETITION, splits[0]["trials"])
+    times = np.where(np.isnan(rows[measure]) & (rows["censored"] != 0), np.inf, rows[measure])
+    for level_ms, split in zip(levels_ms, splits, strict=True):
+        extra = split["survivors"][0] - np.count_nonzero(times > level_ms)
+        if abs(extra) > _COMPARED_TRIALS / 100:
+            problem = (
+                "the old leader came back, which tail cannot tell from a failover; make the fault "
+                "last longer (lasting_ms, restart_after_ms)"
+                if extra > 0
+                else "the cluster lost its leader only some time after the fault, which tail "
+                "cannot wait for; use a fault that removes it at once, such as leader_crash()"
+            )
+            raise ValueError(
+                f"experiment={given!r}: in {abs(extra)} of {_COMPARED_TRIALS} trials {problem}, or "
+                f"use el.sweep(...).estimate({measure!r}, el.sweeps.above({above_ms:g}))"
+            )
+
+
 @contextmanager
 def _splitter(
     point: Point, config: Mapping[str, Any], particles: int, threads: int
@@ -334,7 +385,7 @@ def _splitter(
             levels_ms,
             number == 0,
             particles,
-            number << 32,
+            number * _TRIALS_PER_REPETITION,
             stop,
         )
         if found["measured"] < particles:

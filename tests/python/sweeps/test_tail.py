@@ -262,3 +262,25 @@ def test_the_share_of_long_delays_agrees_with_the_engines_draws(delay: el.delays
 def test_an_example_opens_in_the_debugger() -> None:
     example = el.sweeps.tail(el.Raft(3), 800, **QUICK).examples[0]
     assert Session(example.trace.replay()).cluster.fingerprint == example.fingerprint
+
+
+@pytest.mark.parametrize(
+    ("experiment", "above_ms", "remedy"),
+    [
+        (el.experiments.pause(lasting_ms=100), 50, "lasting_ms"),
+        (el.experiments.pause(lasting_ms=150), 160, "lasting_ms"),
+        (el.experiments.partition(lasting_ms=20), 10, "lasting_ms"),
+        (el.experiments.schedule([(1000, el.actions.resign())], leader="any"), 5, "leader_crash"),
+    ],
+    ids=str,
+)
+def test_a_fault_that_begins_no_failover_is_refused(
+    experiment: Any, above_ms: float, remedy: str
+) -> None:
+    with pytest.raises(ValueError, match=remedy):
+        el.sweeps.tail(el.Raft(5), above_ms, experiment=experiment, **QUICK)
+
+
+@pytest.mark.parametrize("fault", [el.experiments.pause, el.experiments.partition])
+def test_a_fault_of_the_default_length_agrees_with_plain_trials(fault: Any) -> None:
+    agrees_with_plain_trials(el.Raft(3), 0.1, 1000, experiment=fault())
