@@ -330,6 +330,10 @@ def test_every_remaining_difference_is_found() -> None:
 
     assert found("etcd", "kubernetes") == ["timeouts"]
     assert found("etcd", "raft") == ["heartbeats"]
+    narrow, wide = (el.Raft(3, election_timeout_ms=(1000, end)) for end in (1100, 20_000))
+    assert found(narrow, wide) == ["timeout ranges"]
+    assert "timeout ranges" in found(wide, "bully")
+    assert found(wide, wide.replace(pre_vote=True)) == []
     assert found(el.ChangRoberts(["b", "a", "c"]), "franklin") == ["ring orders"]
     assert found(LowestLeads, "bully") == ["timeouts"]
     facts = {"time_scale_ms": 600, "heartbeat_interval_ms": 200}

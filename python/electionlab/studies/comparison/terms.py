@@ -25,6 +25,8 @@ from electionlab.studies.comparison.settings import (
 )
 
 _MAX_LABEL_LENGTH = 48
+# A range of timeouts that is counted in ticks, such as etcd's, ends one tick early.
+_RANGE_TOLERANCE = 0.06
 
 
 def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -> list[Subject]:
@@ -134,12 +136,26 @@ def differences(subjects: Sequence[Subject]) -> dict[str, str]:
             f"downtime. {remedy}"
         )
     elif _differ(list(beats.values())) and any(
-        _differ([beats[each.label], _usual_heartbeat_ms(each)])
+        _differ([beats[each.label], _usual_facts(each)["heartbeat_interval_ms"]])
         for each in subjects
         if each.label in timed
     ):
         shown = {label: f"{ms:.5g}" if ms else "unknown" for label, ms in beats.items()}
         found["heartbeats"] = f"The heartbeat intervals differ, in ms: {by_value(shown)}."
+    longest = {label: timeout.longest_ms for label, timeout in timeouts.items()}
+    if (
+        "timeouts" not in found
+        and _differ(list(longest.values()), _RANGE_TOLERANCE)
+        and any(
+            _differ([longest[each.label], _usual_facts(each)["time_scale_ms"]], _RANGE_TOLERANCE)
+            for each in subjects
+            if each.label in timed
+        )
+    ):
+        found["timeout ranges"] = (
+            f"The timeouts have different upper ends, in ms: {by_value(timeouts)}. timeout_ms "
+            "keeps the proportions of a range, so set the ranges in the protocols' options."
+        )
     sizes = {each.label: each.protocol.nodes for each in subjects}
     if _differ(list(sizes.values())):
         found["cluster sizes"] = (
@@ -154,17 +170,20 @@ def differences(subjects: Sequence[Subject]) -> dict[str, str]:
     return found
 
 
-def _usual_heartbeat_ms(subject: Subject) -> float:
-    """Some products fix the ratio of heartbeat to timeout, so that it is part of the protocol."""
+def _usual_facts(subject: Subject) -> Mapping[str, Any]:
+    """Returns the times that belong to the protocol at this timeout, such as Raft's range."""
     if not (original := original_of(subject.protocol)):
-        return subject.timeout_ms / 3
-    return float(comparable(original, timeout_ms=subject.timeout_ms).facts["heartbeat_interval_ms"])
+        return {
+            "heartbeat_interval_ms": subject.timeout_ms / 3,
+            "time_scale_ms": subject.timeout_ms,
+        }
+    return comparable(original, timeout_ms=subject.timeout_ms).facts
 
 
-def _differ(values: Sequence[float | None]) -> bool:
+def _differ(values: Sequence[float | None], tolerance: float = 0.01) -> bool:
     """Whether the values differ by more than rounding. An unknown value differs from all others."""
     return any(
-        not math.isclose(values[0] or math.nan, other or math.nan, rel_tol=0.01)
+        not math.isclose(values[0] or math.nan, other or math.nan, rel_tol=tolerance)
         for other in values[1:]
     )
 
