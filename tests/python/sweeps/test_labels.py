@@ -26,7 +26,7 @@ pytestmark = pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7
         (experiments.pause, {"leader": 2}),
         (experiments.partition, {"leader": 3}),
         (experiments.watch, {}),
-        (experiments.watch, {"watched": 2}),
+        (experiments.watch, {"watcher": 3}),
         (experiments.watch, {"watched": 1, "watcher": 3}),
     ],
 )
