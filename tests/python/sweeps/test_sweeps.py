@@ -331,8 +331,9 @@ def test_each_experiment_has_its_documented_effect() -> None:
         moments = spread.column("from_ms", point=point) - start_ms
         assert 0 <= moments.min() < 5
         assert 45 < moments.max() <= 50
-    paused = raft(experiment=experiments.pause(at=0, lasting_ms=40))
-    assert (paused.column("agreed_ms") <= 60).all()
+    with pytest.warns(el.types.UsageWarning, match="lasting_ms"):
+        paused = raft(experiment=experiments.pause(at=0, lasting_ms=40))
+    assert np.isnan(paused.column("agreed_ms")).all()
     assert (paused.column("no_leader_ms") == 40).all()
     split = raft(experiment=experiments.partition(at=0, lasting_ms=1000))
     assert (split.column("split_brain_ms") > 0).all()  # no CheckQuorum: the old leader goes on
@@ -556,3 +557,12 @@ def test_ctrl_c_returns_the_finished_trials(nodes: int) -> None:
         el.Raft(nodes=nodes), experiment=CRASH, trials=1, first_trial=trial, seed=1, threads=1
     )
     assert one.column("agreed_ms")[0] == result.column("agreed_ms")[-1]
+
+
+def test_true_and_one_are_different_swept_values(tmp_path: Path) -> None:
+    swept = el.sweep(el.ChangRoberts(4), {"shuffle": [True, 1, 2]}, trials=1)
+    swept.to_parquet(tmp_path / "rings.parquet")
+    for result in (swept, swept.read_parquet(tmp_path / "rings.parquet")):
+        assert list(result.to_frame("trial")["shuffle"]) == ["True", "1", "2"]
+        for point, value in zip(result.points, (True, 1, 2.0), strict=True):
+            assert result.at(shuffle=value).points == (point,)
