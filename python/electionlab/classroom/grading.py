@@ -283,7 +283,7 @@ class Task:
     def _rules_of_protocol(self, recipe: Mapping[str, Any]) -> list[Criterion]:
         asked = recipe["protocol"]
         name, nodes = asked["name"], asked["nodes"]
-        expected = self.protocol + ("_with_workload" if self.resource is not None else "")
+        expected = self.protocol if self.resource is None else WITH_WORKLOAD[self.protocol].name
         if asked.get("in_python") or name != expected:
             own = " written in Python" if asked.get("in_python") else ""
             used, required = _protocol_in_words(name), _protocol_in_words(expected)
@@ -377,8 +377,8 @@ def _list_of_names(name: str, value: Any) -> list[str]:
 
 def _protocol_in_words(protocol: str) -> str:
     """Formats a trace's protocol name for a message to the student."""
-    plain = protocol.removesuffix("_with_workload")
-    return plain if plain == protocol else f"{plain} with a resource"
+    variants = {cls.name: f"{base} with a resource" for base, cls in WITH_WORKLOAD.items()}
+    return variants.get(protocol, protocol)
 
 
 def _equal_as_json(one: Any, other: Any) -> bool:

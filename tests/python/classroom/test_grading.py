@@ -667,3 +667,8 @@ def test_a_vote_that_splits_by_chance_does_not_solve_the_task() -> None:
     cluster = el.Cluster(el.Raft(5), seed=127)
     cluster.run(until=1500)
     assert not el.classroom.tasks["split_vote"].judge(cluster).passed
+
+
+def test_a_run_without_the_required_resource_is_told_so() -> None:
+    judged = el.classroom.tasks["fenced"].judge(el.Cluster(el.Lease(3), seed=1))
+    assert "lease with a resource" in str(judged)
