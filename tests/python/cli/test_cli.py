@@ -411,7 +411,7 @@ def test_failures_exit_with_1_or_2_and_print_no_traceback() -> None:
     assert (done.returncode, done.stderr) == (1, "")
     done = program("run", "rafft")
     assert done.returncode == 2
-    names = ", ".join(el.protocols.PROTOCOLS)
+    names = ", ".join([*el.protocols.PROTOCOLS, *el.presets])
     assert done.stderr == f"error: protocol='rafft': did you mean 'raft'? Must be one of {names}\n"
 
 

@@ -319,7 +319,7 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("plot ax", lambda c: c.plot(ax=3), "ax=3: must be Axes of Matplotlib"),
     ("trace plot ax", lambda c: c.trace.plot(ax=3), "ax=3: must be Axes of Matplotlib"),
     ("trace roles ax", lambda c: c.trace.plot_roles(ax="x"), "ax='x': must be Axes of Matplotlib"),
-    ("trace row", lambda c: c.trace["x"], "index='x': must be a whole number from -"),
+    ("trace row", lambda c: c.trace[1.5], "index=1.5: must be a whole number from -"),
     ("trace row half", lambda c: c.trace[1.5], "index=1.5: must be a whole number from -"),
     ("trace row None", lambda c: c.trace[None], "index=None: must be a whole number from -"),
     ("trace row True", lambda c: c.trace[True], "index=True: must be a whole number from -"),

@@ -54,7 +54,9 @@ HELD: dict[str, Callable[[], Any]] = {
     "sweep": lambda: el.sweep(el.Raft(3), trials=3),
     "sweep with a workload": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),
-    "eventual": lambda: el.checker.check_eventually(el.Raft(3), lambda state: True, bounds=FEW),
+    "eventual": lambda: el.checker.check_eventually(
+        el.Raft(3), lambda state: True, bounds=el.checker.Bounds(states=50, copies=1)
+    ),
     "call error": lambda: caught(el.Raft),
     "check error": lambda: caught(lambda: el.check(el.Raft(3), boom, bounds=FEW)),
 }

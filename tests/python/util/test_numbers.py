@@ -79,7 +79,7 @@ CALLS: dict[str, Callable[[Any], Any]] = {
     "mermaid": lambda n: run().to_mermaid(end_ms=n),
     "horizon": lambda n: trials(el.experiments.leader_crash(horizon_ms=n, restart_after_ms=n)),
     "fraction": lambda n: trials(el.experiments.leader_crash(at=n // 200)),
-    "pause": lambda n: trials(el.experiments.pause(lasting_ms=n)),
+    "pause": lambda n: trials(el.experiments.pause(lasting_ms=2 * n)),
     "over": lambda n: str(swept(over={"election_timeout_ms": [(n, 300)]})),
     "above": lambda n: swept().estimate("agreed_ms", el.sweeps.above(n)),
     "quantile": lambda n: swept().estimate("agreed_ms", n / 400),
