@@ -349,7 +349,8 @@ class Runner {
             run_until(until, StopWhen::never);
             return "";
         }
-        const Instant until = cluster_->now() + ms_of(d.number("within_ms", 60'000));
+        const Instant until =
+            cluster_->now() + ms_of(d.number("within_ms", cluster_->time_limit().to_ms()));
         if (d.words.empty()) {
             const Condition condition = condition_from_value(entries, cluster_->scope(), "run");
             const auto met = [&](const Event&) { return cluster_->holds(condition); };

@@ -24,7 +24,6 @@ constexpr std::int64_t max_compared_rows = 200;
 // each event in between, it stores only what that event changed.
 constexpr std::int64_t key_interval = 128;
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
-constexpr Duration search_time = seconds(60);
 // The animation ends if the wait for the next event is longer than this. The value must equal
 // FAR_MS in the debugger's JavaScript.
 constexpr Duration far_future = seconds(10'000);
@@ -367,7 +366,7 @@ Value::Dict Session::run_to(const Value& request) {
     const auto copy = branch().at(branch().last());
     const Instant start = copy->now();
     const Instant until =
-        start + (within.is_null() ? search_time : duration_from_ms(within, "within_ms"));
+        start + (within.is_null() ? copy->time_limit() : duration_from_ms(within, "within_ms"));
     bool found = false;
     std::string sought = "match";
     if (what == Value("leader")) {

@@ -65,7 +65,11 @@ NodeOptions ClusterOptions::changed(const NodeOptions& before, const Value& chan
             check_change(option, old[option.name], now[option.name], running);
         }
     } catch (const InvalidArgument& error) {
-        throw InvalidArgument(name + "." + error.what());
+        const bool is_inherited = old.find(error.parameter) && !changes.find(error.parameter);
+        throw InvalidArgument(
+            name + "." + error.what() +
+            (is_inherited ? "; a node keeps the cluster's other options, so give this one too"
+                          : ""));
     }
     if (ClusterOptions{protocol, after.all.get(), members}.services() != services()) {
         invalid(name, show(changes), "must not change which services the cluster has");

@@ -39,7 +39,8 @@ EL_SMALL Duration longest_timers(const Simulation& simulation) {
     for (NodeId node = 1; simulation.facts().time_scale.ns == 0 && node <= simulation.actors();
          ++node) {
         simulation.for_each_timer(node, [&](std::uint32_t, NodeId, Instant due) {
-            longest = std::max(longest, due - simulation.now());
+            // The protocol may count many short ticks before it suspects its leader.
+            longest = std::max({longest, due - simulation.now(), seconds(1)});
         });
     }
     return longest;
@@ -56,8 +57,16 @@ EL_SMALL Duration settling_time(const Simulation& simulation) {
     return std::max(ms(1), capped_product(failover, 2));
 }
 
-EL_SMALL Duration time_limit(const Simulation& simulation, Duration span) {
-    const Duration minute = seconds(60), needed = span + settling_time(simulation) * 10;
+EL_SMALL Instant latest_start(const SimulationConfig& config) {
+    Duration latest = config.every_node.start.usual_highest();
+    for (const auto& [node, own] : config.nodes) {
+        latest = std::max(latest, own.start.usual_highest());
+    }
+    return Instant{} + latest;
+}
+
+EL_SMALL Duration time_limit(Duration settling_time, Duration span) {
+    const Duration minute = seconds(60), needed = span + settling_time * 10;
     return capped_product(minute, (needed.ns + minute.ns - 1) / minute.ns);
 }
 

@@ -12,15 +12,19 @@
 namespace electionlab {
 
 class Simulation;
+struct SimulationConfig;
 
 /// Twice the time in which the nodes notice a fault and hold one election. It follows from the
 /// protocol's `Facts`, and from the present delays of links and machines. If the protocol has no
-/// time scale, its longest running timer takes that place.
+/// time scale, its longest running timer takes that place, but at least a second.
 [[nodiscard]] Duration settling_time(const Simulation& simulation);
 
 /// How long to wait at most for an outcome, if the faults take the time `span`. It is that time and
 /// ten settling times, rounded up to whole minutes.
-[[nodiscard]] Duration time_limit(const Simulation& simulation, Duration span = {});
+[[nodiscard]] Duration time_limit(Duration settling_time, Duration span = {});
+
+/// The latest usual time at which a node is switched on.
+[[nodiscard]] Instant latest_start(const SimulationConfig& config);
 
 /// Tells when a cluster has settled. That is so when no fault or repair is due, and a settling time
 /// has passed in which no leader was elected, lost or newly agreed on. Under a fault plan without

@@ -51,6 +51,15 @@ bool aims_at_leader(const Action& action) {
            });
 }
 
+// Whether the action asks a node to start an election or to resign, which it cannot do now.
+EL_HOT bool is_unable(const Simulation& simulation, const Action& action) {
+    if (action.kind != ActionKind::start_election && action.kind != ActionKind::resign) {
+        return false;
+    }
+    const NodeId node = action.target == Target::leader ? simulation.leader() : action.node;
+    return node != no_node && simulation.why_unable(action.kind, node) != nullptr;
+}
+
 // Returns the partition of a moment with a `leader_side`. Services are on the other side, and a
 // resource keeps its links to both.
 EL_SMALL Action leader_partition(const Simulation& simulation,
@@ -104,7 +113,8 @@ EL_SMALL Action leader_partition(const Simulation& simulation,
 // Returns the latest time at which an action that is applied at `at` is known to have ended.
 EL_SMALL Duration end_of(const Action& action, Duration at) {
     if (action.kind == ActionKind::at_random && action.plan.until != Instant::never()) {
-        return std::max(at, action.plan.until - Instant{});
+        return std::max(at, action.plan.until - Instant{}) +
+               action.plan.repair_after.usual_highest();
     }
     return action.inner ? end_of(*action.inner, std::max(at, action.at - Instant{}))
                         : at + action.repair_after.value_or(Duration{});
@@ -116,10 +126,11 @@ EL_SMALL Duration span_of_faults(const Experiment& experiment, const SimulationC
     std::vector<Duration> latest;
     for (const Experiment::TimedAction& moment : experiment.moments) {
         const Duration at = moment.at.max + (moment.after < 0 ? Duration{} : latest[moment.after]);
-        latest.push_back(std::min(at, longest_duration));
-        first = std::min(first, at);
+        latest.push_back(at);
+        first = std::min(first, moment.after < 0 ? moment.at.min : at);
         last = std::max(last, end_of(moment.action, at));
     }
+    last = std::max(last, latest_start(config) - Instant{});
     for (const Action& action : config.actions) {
         last = std::max(last, end_of(action, {}));
     }
@@ -161,15 +172,24 @@ TrialRunner::TrialRunner(Simulation simulation, std::shared_ptr<const Experiment
                                : latest_first_action(*experiment_)),
       chooses_value_(simulation_.facts().success == Success::value),
       seed_(simulation_.config().seed) {
-    // Without a declared time scale, the waits depend on the timers that the nodes set at their
-    // start. A fixed seed keeps them equal in all trials.
     simulation_.reset(0, 0);
-    if (simulation_.facts().time_scale.ns == 0) {
-        simulation_.run(Instant{}, simulation_.actors());
-    }
     settling_time_ = settling_time(simulation_);
+    // Without a declared time scale, the waits depend on the timers that run at the start and after
+    // the first election. The fixed seed keeps them equal in all trials.
+    if (simulation_.facts().time_scale.ns == 0 &&
+        !simulation_.protocol().describe().timers.empty()) {
+        simulation_.run(Instant{}, simulation_.actors());
+        settling_time_ = settling_time(simulation_);
+        const auto agree = [](const Simulation& running) {
+            return is_over(running, Until::agreed);
+        };
+        if (!agree(simulation_)) {
+            simulation_.run_until_views(Instant{} + settling_time_, slice, agree);
+        }
+        settling_time_ = std::max(settling_time_, settling_time(simulation_));
+    }
     horizon_ = experiment_->horizon.value_or(
-        time_limit(simulation_, span_of_faults(*experiment_, simulation_.config())));
+        time_limit(settling_time_, span_of_faults(*experiment_, simulation_.config())));
     baseline_.incumbent = simulation_.config().initial_leader;
     baseline_.last_agreed = baseline_.incumbent != no_node ? 0 : -1;
 }
@@ -272,16 +292,26 @@ bool TrialRunner::advance(Instant until) {
     return true;
 }
 
-// Runs until a leader is elected, and makes the times of the actions count from then.
+// Runs until the members agree on a leader, and makes the times of the actions count from that
+// leader's next heartbeat. If the goal is not agreement, the members may never agree, so a settling
+// time after the election is enough.
 bool TrialRunner::await_first_leader() {
-    const auto leads = [](const Simulation& running) { return is_over(running, Until::elected); };
-    const Instant end = Instant{} + std::max(horizon_, time_limit(simulation_));
-    bool found = false;
-    if (!run_until(simulation_, end, leads, found)) {
-        return false;
+    Instant end =
+        latest_start(simulation_.config()) + std::max(horizon_, time_limit(settling_time_));
+    for (const Until stage : {Until::elected, Until::agreed}) {
+        const auto stop = [stage](const Simulation& running) { return is_over(running, stage); };
+        if (bool found = stop(simulation_); !found && !run_until(simulation_, end, stop, found)) {
+            return false;
+        }
+        end = experiment_->until == Until::agreed ? end : simulation_.now() + settling_time_;
     }
+    const Instant now = simulation_.now(),
+                  elected = std::min(now, simulation_.monitor().elections().back().elected);
+    const Duration interval = std::max(nanoseconds(1), simulation_.facts().heartbeat_interval);
+    const Instant origin =
+        elected + interval * (((now - elected).ns + interval.ns - 1) / interval.ns);
     for (auto& due : due_) {
-        due.first = simulation_.now() + (due.first - Instant{});
+        due.first = origin + (due.first - Instant{});
     }
     return true;
 }
@@ -336,7 +366,8 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
         }
         // A script gets an error for some such actions, but one trial must not end a sweep.
         const bool misses =
-            monitor.acting().empty() && (moment.leader_side || aims_at_leader(moment.action));
+            (monitor.acting().empty() && (moment.leader_side || aims_at_leader(moment.action))) ||
+            is_unable(simulation_, moment.action);
         if (applied_ != nullptr) [[unlikely]] {
             applied_->push_back({at, k, misses, {}});
         }
@@ -472,9 +503,10 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
             // Under endless faults, or none, the totals of a fixed time are what the caller asks
             // for.
             if (!due_.empty() && !simulation_.has_endless_plan()) {
-                lower_bounds_ = simulation_.last_scheduled() > simulation_.now()
-                                    ? all_totals
-                                    : growing_times(monitor);
+                const Instant last = std::max(due_.back().first, simulation_.last_scheduled());
+                const bool is_open = last + settling_time_ > simulation_.now() ||
+                                     (!chooses_value_ && !monitor.incumbent_is_agreed());
+                lower_bounds_ = is_open ? all_totals : growing_times(monitor);
             }
         } else if (!found) {
             lower_bounds_ = all_totals;
@@ -556,7 +588,7 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.followed_ms[row] = is_first_election ? none : stage(&Failover::followed);
     table.agreed_ms[row] = stage(&Failover::agreed);
     table.lower_bounds[row] = lower_bounds_;
-    if (!found && first != end) [[unlikely]] {
+    if (!found && first != end && since + horizon_ <= simulation_.now()) [[unlikely]] {
         const int awaited = int{std::isnan(table.detection_ms[row]) && !is_first_election} |
                             std::isnan(table.elected_ms[row]) << 1 |
                             (std::isnan(table.followed_ms[row]) && !is_first_election &&

@@ -33,7 +33,7 @@ class TrialRunner {
     struct Applied {
         Instant at;
         std::size_t moment;
-        bool is_skipped;  ///< whether it was aimed at the leader while nobody led
+        bool is_skipped;  ///< for example, if it was aimed at the leader while nobody led
         std::vector<std::vector<NodeId>> sides;  ///< those of a moment with a `leader_side`
     };
     /// Like `start`, but returns what a `Cluster` must do to repeat the trial.

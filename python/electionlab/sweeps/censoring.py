@@ -8,7 +8,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.sweeps.chunks import FLAGS
+from electionlab._core import trial_totals
+from electionlab.sweeps.chunks import FLAGS, STAGES
 
 Array = npt.NDArray[Any]
 
@@ -24,7 +25,11 @@ _ONLY_IN_FAILOVERS = ("detection_ms", "followed_ms")
 
 
 def lower_bounds(
-    measure: str, values: Array, flagged: Array | None, definition: Mapping[str, Any]
+    measure: str,
+    values: Array,
+    flagged: Array | None,
+    definition: Mapping[str, Any],
+    bits: Array | None = None,
 ) -> tuple[Array, Array | None]:
     """Returns a measure's values, and a mask of those that are only lower bounds.
 
@@ -37,12 +42,16 @@ def lower_bounds(
         values: Its value in each measured trial.
         flagged: Which of these trials have the flag ``censored``, or None if none has.
         definition: The point's `Point.definition`.
+        bits: The column ``lower_bounds`` of these trials, if it applies to the measure.
     """
     experiment = definition.get("experiment", {})
     if measure in FLAGS or measure == "from_ms":
         return values, None
     if "function" in experiment:
         return values, flagged
+    if bits is not None:
+        cut = bits.astype(np.uint16, copy=False) >> [*trial_totals, *STAGES].index(measure) & 1 == 1
+        flagged = cut if cut.any() else None
     if (measure, experiment.get("until")) == ("no_commit_ms", "committed") and flagged is not None:
         # If no leader even accepted the client's proposal, the client waited all the time.
         return np.where(np.isnan(values) & flagged, experiment["horizon_ms"], values), flagged
@@ -59,13 +68,9 @@ def lower_bounds(
         return values, None
     if from_start and measure in _ONLY_IN_FAILOVERS:
         return values, None
-    if until == "horizon" and (from_start or experiment.get("only_leaderless")):
-        # These trials are never flagged, but each of them began without a leader.
-        waiting = np.isnan(values)
-    elif flagged is not None:
-        waiting = np.isnan(values) & flagged
-    else:
+    if flagged is None:
         return values, None
+    waiting = np.isnan(values) & flagged
     if not waiting.any():
         return values, None
     return np.where(waiting, float(experiment["horizon_ms"]), values), waiting

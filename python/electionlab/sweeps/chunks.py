@@ -139,18 +139,19 @@ def run_chunk(
             if name not in table:
                 raise no_such("measures", name, table)
         # Copy the columns, because each is a view that keeps the engine's whole table in memory.
-        bounded = {*trial_totals, *uncertain_stages(work.experiment)}
+        bounded = bounded_measures(work.experiment)
         kept = {*measures, *FLAGS, *([LOWER_BOUNDS] if {*measures} & bounded else [])}
         table = {name: column.copy() for name, column in table.items() if name in kept}
     return table, time.perf_counter() - started
 
 
-def uncertain_stages(experiment: Mapping[str, Any]) -> tuple[str, ...]:
-    """Returns the stages for which only `LOWER_BOUNDS` tells a late one from one that never comes.
+def bounded_measures(experiment: Mapping[str, Any]) -> set[str]:
+    """Returns the measures whose lower bounds only the column `LOWER_BOUNDS` can tell.
 
     A fault may turn out to be a blip, and no majority follows a leader that a service elects.
     """
-    return STAGES if experiment.get("until") == "horizon" else ("followed_ms",)
+    stages = STAGES if experiment.get("until") == "horizon" else ("followed_ms",)
+    return {*trial_totals, *stages} if "moments" in experiment else set()
 
 
 @dataclasses.dataclass
