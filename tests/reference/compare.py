@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import electionlab as el
-from electionlab import _core
 from tests.reference.measures import Act, Run
 from tests.reference.scenarios import Scenario, lacks_target
 
@@ -50,8 +49,7 @@ def acts_of(point: Any, trial: int) -> dict[int, Act]:
     """Returns the experiment's actions by their index, in the order in which they are due."""
     work, acts = point.work, {}
     cluster = work.cluster(point.seed, trial, protocol=point.protocol)
-    setup = work.protocol, work.nodes, work.options, {**work.config, "seed": point.seed}
-    for at_ms, index, _, sides in _core.plan_trial(*setup, work.experiment, trial)[2]:
+    for at_ms, index, _, sides in work.actions(point.seed, trial):
         action = work.experiment["moments"][index].get("action", el.actions.isolate("leader"))
         cluster.run(at_ms)
         if sides:

@@ -384,6 +384,11 @@ class Run:
         start = fault if acts else 0
         config = definition["config"]
         losses = self.trial_losses(config["initial_leader"] is not None, bool(acts), fault)
+        if acts and has_failover:
+            last_ms = due[-1].at_ms + self.rules.time_scale_ms
+            losses = [
+                i for i in losses if self.by_fault(i) or self.ms(0, self.began(i)) <= last_ms + 1e-7
+            ]
         goal = self.goal(experiment.until, start)
         end_ms, events = self.ms(0, self.end), last.step
         limit_ms = self.ms(0, start) + experiment.horizon_ms

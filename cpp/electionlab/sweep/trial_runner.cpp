@@ -332,7 +332,7 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
     baseline_.measured = true;
     baseline_.must_settle = baseline_.is_cut_short = false;
     const Monitor& monitor = simulation_.monitor();
-    Instant end = Instant::never();
+    Instant end = baseline_.effects_end = Instant::never();
     for (const auto& [at, k] : due_) {
         // The limit moves if a failover has begun after the start of the measurement.
         for (; !baseline_.is_cut_short; end = limit()) {
@@ -387,6 +387,9 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
             baseline_.measured = false;
             break;
         }
+        if (is_fault ? begins_failover : baseline_.effects_end != Instant::never()) {
+            baseline_.effects_end = at + simulation_.facts().time_scale;
+        }
         // A trigger has no effect before it schedules its action.
         const ActionKind kind = moment.action.kind;
         baseline_.must_settle |= kind != ActionKind::crash && kind != ActionKind::when;
@@ -413,6 +416,9 @@ const Failover* TrialRunner::first_failover() const {
     const std::span<const Failover> all = simulation_.monitor().elections();
     const auto is_agreed = [](const Failover& each) { return each.agreed != Instant::never(); };
     for (std::size_t i = earlier_elections(); i < all.size(); ++i) {
+        if (!all[i].by_fault && all[i].lost > baseline_.effects_end) {
+            continue;  // The fault was a blip, and this is a needless election of its own.
+        }
         if (simulation_.config().initial_leader != no_node ||
             (!due_.empty() && (all[i].by_fault || std::ranges::any_of(all.first(i), is_agreed)))) {
             return &all[i];

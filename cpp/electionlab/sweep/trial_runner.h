@@ -58,6 +58,8 @@ class TrialRunner {
         std::uint32_t losses = 0;
         std::int64_t last_agreed = -1;
         NodeId incumbent = no_node;
+        /// The latest time at which a leader that steps down still does so because of the faults.
+        Instant effects_end = Instant::never();
         bool measured = true;
         /// Whether there was an action whose effect may come after the goal is reached.
         bool must_settle = false;

@@ -6,7 +6,6 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from electionlab import _core
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.chunks import run_custom_trial
@@ -21,8 +20,8 @@ def start_trial(point: Point, trial: int, *, record: bool = True) -> Cluster:
     work = point.work
     assert work is not None
     cluster = work.cluster(point.seed, trial, protocol=point.protocol, record=record)
-    form, config = _with_moments(work.experiment, cluster), {**work.config, "seed": point.seed}
-    *_, applied = _core.plan_trial(work.protocol, work.nodes, work.options, config, form, trial)
+    form = _with_moments(work.experiment, cluster)
+    applied = dataclasses.replace(work, experiment=form).actions(point.seed, trial)
     labels = cluster.labels
     for at_ms, index, is_skipped, sides in applied:
         cluster.run(at_ms, max_events=NO_LIMIT)

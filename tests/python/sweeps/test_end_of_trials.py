@@ -75,6 +75,65 @@ def test_the_waits_follow_the_timers_of_a_protocol_that_declares_nothing() -> No
     assert el.Cluster(Slow(3), seed=1).run_until_leader()
 
 
+def test_a_fixed_time_that_ends_too_early_gives_lower_bounds() -> None:
+    def cut(action: Any) -> Any:
+        early = experiments.schedule([(1000, action)], until="horizon", horizon_ms=150)
+        return sweep(el.Bully(5), early)
+
+    assert cut(actions.partition([1, 2], [3, 4, 5])).estimate("split_brain_ms", "mean").at_least
+    assert cut(actions.crash("leader")).estimate("agreed_ms", "median").text() == "> 150"
+
+
+def test_the_limit_covers_ranges_of_times_repairs_and_late_starts() -> None:
+    bully, long = el.Bully(3), 70_000
+    late = [((100, 2 * long), actions.crash(1)), (2 * long, actions.crash(3))]
+    assert (sweep(bully, experiments.schedule(late), 3)["leader"] == 2).all()
+    plan = actions.at_random(
+        actions.crash(3), every_ms=50, repair_after_ms=(long, long), until_ms=900
+    )
+    assert (sweep(bully, experiments.schedule([(500, plan)]), 2)["leader"] == 3).all()
+    assert (sweep(bully, None, 2, machines={3: el.Machine(start_ms=long)})["old_leader"] == 3).all()
+
+
+def test_an_action_that_finds_no_node_is_reported_and_ends_no_sweep() -> None:
+    twice = experiments.schedule([(at, actions.crash("leader")) for at in (1000, 1050)])
+    with pytest.warns(el.types.UsageWarning, match="1050 ms"):
+        sweep(el.Raft(5), twice)
+    result = sweep(el.Raft(3), experiments.schedule([(1000, actions.start_election(1))]), 20)
+    assert 0 < result.unmeasured[0] < 20
+
+
+@pytest.mark.parametrize(
+    "unequal",
+    [
+        {"faults": [actions.at_random(actions.pause(1), every_ms=10**8)]},
+        {"machine": el.Machine(start_ms=(0, 100))},
+    ],
+)
+def test_a_schedule_begins_when_the_elected_leader_is_agreed(unequal: dict[str, Any]) -> None:
+    crash = experiments.schedule([(0, actions.crash("leader"))], leader="any")
+    result = sweep(el.Invitation(3), crash, **unequal)
+    assert result.cluster(0, 0).config["initial_leader"] is None
+    assert (result["agreed_ms"] > 0).all()
+
+
+def test_a_lease_that_lapses_long_after_a_harmless_pause_is_not_its_failover() -> None:
+    lease, lossy = el.Lease(3, lease_ttl_ms=30_000), el.Network(loss_probability=0.1)
+    result = sweep(lease, experiments.pause(lasting_ms=8000), 100, network=lossy)
+    assert (np.isnan(result["elected_ms"]) & (result["no_leader_ms"] > 8000)).any()
+    assert np.nanmin(result["elected_ms"]) > 1000
+
+
+@pytest.mark.parametrize("name", FAIL_OVER)
+def test_the_members_agree_again_after_their_leader_has_resigned(name: str) -> None:
+    protocol = EVERY_PROTOCOL[name]
+    if protocol.facts["resign_command"]:
+        leaves = [(protocol.facts["time_scale_ms"], actions.resign())]
+        result = sweep(protocol, experiments.schedule(leaves, leader="any"), 5)
+        assert not result["censored"].any()
+        assert result["leader_changes"].any()
+
+
 def test_a_chosen_value_ends_a_trial() -> None:
     result = sweep(el.Paxos(3, values=[7, 8, 9]), trials=3)
     assert not result["censored"].any()

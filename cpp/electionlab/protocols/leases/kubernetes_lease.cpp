@@ -122,7 +122,7 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
         .time_scale = options.lease_duration,
         .election_time = capped_product(options.retry_period, 2 + options.jitter_percent / 100) +
                          options.request_timeout,
-        .resign_command = "Cancel",
+        .resign_command = "Resign",
         .members_talk = false,
         .timers_drift = true,
         .reply_timeout = {options.request_timeout, "request timeout"}};
@@ -199,6 +199,9 @@ void KubernetesLease::on_timer(State& s, const Context& ctx, Timer timer, Effect
         case Timer::retry:
             if (m.phase == Phase::acquiring) {
                 try_acquire_or_renew(s, ctx, effects);
+            } else if (m.phase == Phase::stopped) {
+                m = {};
+                on_restart(s, ctx, effects);
             } else if (m.phase == Phase::renewing && !m.in_loop) {
                 renew(s, ctx, effects);
             } else if (m.phase == Phase::renewing) {
@@ -264,6 +267,11 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
         effects.note("[cancels_elector] has done its work and cancels its elector");
         effects.expect_leader_change();
         stop(s, ctx, true, effects);
+        if (std::holds_alternative<Resign>(command)) {
+            // By then the release has ended, and every other member has had its turn.
+            const Duration turn = std::max(ctx.options.request_timeout, ctx.options.jittered().max);
+            effects.set_timer(Timer::retry, TimerSpec::fixed(turn + ctx.options.retry_period));
+        }
     }
 }
 

@@ -159,7 +159,12 @@ struct KubernetesLease {
     struct DeleteLease {
         EL_FIELDS(DeleteLease)
     };
-    using Command = std::variant<Cancel, Run, DeleteLease>;
+    /// Like Cancel, but a new process soon takes the member's place, as after the deletion of a
+    /// pod.
+    struct Resign {
+        EL_FIELDS(Resign)
+    };
+    using Command = std::variant<Cancel, Run, DeleteLease, Resign>;
 
     // --- state ---
     struct Disk {
