@@ -233,12 +233,13 @@ def test_node_zero_can_be_followed_and_voted_for() -> None:
 def test_every_picture_names_the_nodes_by_their_labels(protocol: Any, labels: list[Any]) -> None:
     cluster = ran(protocol(labels), 400)
     first = cluster.leader
-    cluster.cut(*labels[:2])
+    link = labels[0], labels[1] if cluster.protocol.facts["members_talk"] else cluster.labels[-1]
+    cluster.cut(*link)
     cluster.run_for(400)
     cluster.heal()
     cluster.crash(first)
     cluster.run_until_leader()
-    cluster.cut(*labels[:2])
+    cluster.cut(*link)
     trace = cluster.trace
     plots = [cluster.plot(), trace.plot(), trace.plot_roles()]
     plots += [cluster.plot_logs()] if cluster.logs else []

@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.cli import app
 from electionlab.cluster import replay
-from electionlab.plot import lanes, saving, values
+from electionlab.plot import lanes, saving, titles, values
 from electionlab.traces import trace as trace_module
 from tests.python.traces.test_trace import busy_cluster, put, with_checksum
 from tests.support import ENGINE, ROOT
@@ -129,7 +129,8 @@ def test_a_read_only_trace_has_the_same_rows_as_the_run(protocol: Any, tmp_path:
     frames = (each.to_frame().drop(columns="text") for each in (trace, live))
     pd.testing.assert_frame_equal(*frames)
     pd.testing.assert_frame_equal(trace.messages(), live.messages())
-    assert len(str(trace).splitlines()) == len(live)
+    assert len(list(trace.lines())) == len(live)
+    assert "sends" in str(trace)
 
 
 @pytest.mark.slow
@@ -146,7 +147,11 @@ def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_read_only_ring_gives_the_same_gif(tmp_path: Path) -> None:
+def test_a_read_only_ring_gives_the_same_gif(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Only a run that replays has a diagnosis for its title.
+    monkeypatch.setattr(titles, "diagnoses", lambda _, times_ms: (None for _ in times_ms))
     cluster = el.Cluster(el.ChangRoberts(["carol", "alice", "dan", "bob"]), seed=1)
     cluster.run(until=15)
     cluster.cut("dan", "bob")
