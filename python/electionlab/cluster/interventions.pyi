@@ -8,7 +8,10 @@ from electionlab.model.network import Link
 
 class Interventions:
     def at(self, at_ms: float, action: Action) -> Event:
-        """Schedules an action for a time, in milliseconds since the start of the run."""
+        """Schedules an action for a time, in milliseconds since the start of the run.
+
+        It follows the other events of that instant, as if you ran up to that time and then acted. An
+        action for the present instant comes before them."""
     def at_random(self, action: Action, *, every_ms: DelayLike, repair_after_ms: DelayLike | bool=True, from_ms: float | None=None, until_ms: float | None=None, keep_up: int | Literal['quorum'] | None=None, seed: int | None=None) -> Event:
         """Repeats an action at random times. The same seed gives the same times.
 
