@@ -133,12 +133,12 @@ def _fail(failed: int, at_ms: float | tuple[float, float] = 0.0) -> list[Any]:
 
 
 def _measure(
-    measure: str, points: Sequence[Mapping[str, Any]], what: Any = _fail, first: int = 0, **how: Any
+    measure: str, points: Sequence[Mapping[str, Any]], what: Any = _fail, **how: Any
 ) -> list[npt.NDArray[Any]]:
     """A column of trials for each point: from the leader's failure until a server leads."""
     experiment = schedule(
         what,
-        measure_from=first,
+        measure_from=0,
         leader=1,
         lost_leader_only=True,
         until="elected",
@@ -407,9 +407,8 @@ def swim_detection(
 ) -> Reproduction:
     """How many protocol periods of SWIM pass until somebody probes a crashed member.
 
-    A member crashes when a period begins, and no message is lost, so the first indirect ping
-    (PING-REQ) shows that it has been probed. That message triggers its restart. As the lowest
-    member it then leads immediately, which ends the trial.
+    A member crashes when a period begins, no message is lost, and suspicion is off. So the first
+    member that probes it declares it dead at the end of that period.
 
     Args:
         nodes: Sizes of the cluster, each 3 and up: with two there is nobody to be asked.
@@ -430,7 +429,7 @@ def swim_detection(
     options = {
         "period_ms": period_ms,
         "ping_timeout_ms": ping_timeout_ms,
-        "suspicion_timeout_ms": _HORIZON_MS,
+        "suspicion_timeout_ms": 0,
     }
     pairs = [(whole_number("nodes", n, 3, 1000), turn) for turn in (False, True) for n in nodes]
     points = [
@@ -440,20 +439,11 @@ def swim_detection(
         }
         for count, in_turn in pairs
     ]
-    back = actions.when(actions.restart(1), message="PingReq")
-    found = _measure(
-        "elected_ms",
-        points,
-        [(0.0, back), (0.0, actions.crash(1))],
-        1,
-        trials=trials,
-        seed=seed,
-        threads=threads,
-    )
+    found = _measure("detection_ms", points, _fail(1), trials=trials, seed=seed, threads=threads)
     rows = []
     for (count, in_turn), times in zip(pairs, found, strict=True):
-        # The first period begins one message delay after time 0.
-        periods = np.floor((times - 1.0 - ping_timeout_ms) / period_ms) + 1
+        # Each member's first period begins within one period and a message delay of time 0.
+        periods = np.floor((times - 1.0) / period_ms)
         expected = swim_detection_periods(count, round_robin=in_turn)
         targets = "round-robin" if in_turn else "drawn anew"
         rows.append((count, targets, float(periods.mean()), *of_mean(periods), expected))
