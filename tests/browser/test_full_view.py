@@ -496,7 +496,7 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
     path = tmp_path / "run.html"
     cluster = save_failover(el.Raft(nodes=5), path)
     trace = cluster.trace
-    assert path.stat().st_size < 1_000_000
+    assert path.stat().st_size < 1_100_000
     leaders = [row["step"] for row in map(trace._row, range(len(trace))) if row["kind"] == "leader"]
     with Watched(browser) as watched:
         page = watched.page

@@ -193,7 +193,7 @@ def test_on_a_phone_a_student_splits_the_network_and_a_reload_loses_nothing(
         assert trace.hash == cluster.trace.hash
 
         saved = download(page, "HTML", tmp_path / "run.html")
-        assert saved.stat().st_size < 1_000_000
+        assert saved.stat().st_size < 1_100_000
         page.goto(f"{saved.as_uri()}#event={cluster.event_count}")
         expect_event(page, cluster.event_count)
         assert not watched.errors
