@@ -59,7 +59,7 @@ def agrees_with_plain_trials(protocol: Any, share: float, trials: int, **setting
 # keeps following the crashed coordinator. Other losses leave two coordinators. Both states last
 # forever, because the periodic check asks only whether a node is Normal, and not whom it follows.
 @pytest.mark.filterwarnings("ignore:.*to lose", "ignore:.*violated one_coordinator")
-@pytest.mark.filterwarnings("ignore:.*unfinished, so the interval is open")
+@pytest.mark.filterwarnings("ignore:.*so the interval is open")
 @pytest.mark.parametrize("name", [n for n, kind in PROTOCOLS.items() if kind.about["fails_over"]])
 def test_each_protocol_that_fails_over_agrees_with_plain_trials(name: str) -> None:
     agrees_with_plain_trials(PROTOCOLS[name](3), 0.03, 5000, network=ROUGH)

@@ -90,7 +90,7 @@ def test_the_cluster_of_a_trial_equals_its_row_for_every_experiment(
 )
 @pytest.mark.parametrize("settings", [{}, ROUGH], ids=["quiet", "rough"])
 def test_other_protocols_replay_in_every_experiment(protocol: Any, settings: Any) -> None:
-    short = [each.replaced(horizon_ms=min(each.horizon_ms, 2000)) for each in EXPERIMENTS]
+    short = [each.replaced(horizon_ms=min(each.horizon_ms or 2000, 2000)) for each in EXPERIMENTS]
     check_every_trial(sweep(protocol, over={"experiment": short}, **settings))
 
 
