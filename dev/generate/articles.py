@@ -173,7 +173,7 @@ def old_leader(side: int) -> el.Cluster:
 def holder(fencing: str = "none", ttl_ms: int = 150) -> el.Cluster:
     """Node 1 holds the lease. It begins a job at 20 ms and every 80 ms after that."""
     resource = el.Resource(fencing=fencing, work_interval_ms=40, work_ms=40)
-    protocol = el.Lease(2, lease_ttl_ms=ttl_ms)
+    protocol = el.Lease(2, lease_ttl_ms=ttl_ms, renew_interval_ms=50, retry_interval_ms=(30, 60))
     return el.Cluster(protocol, seed=1, network=STEADY, initial_leader=1, resource=resource)
 
 

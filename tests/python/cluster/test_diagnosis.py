@@ -126,6 +126,12 @@ def test_a_ballot_is_written_in_one_way(protocol: Any) -> None:
     cluster = el.Cluster(protocol, seed=1)
     leader = cluster.run_until_leader(agreed=True)
     trace = cluster.trace
-    for shown in (cluster.explain(), leader, repr(cluster.nodes[leader]), trace, trace.to_mermaid()):
+    for shown in (
+        cluster.explain(),
+        leader,
+        repr(cluster.nodes[leader]),
+        trace,
+        trace.to_mermaid(),
+    ):
         assert cluster.shown_values(leader)["promised"] in str(shown)
         assert str(leader.epoch) not in str(shown)

@@ -42,7 +42,7 @@ TOTALS = ("no_leader_ms", "no_agreed_leader_ms", "split_brain_ms", "candidacies"
 
 def sweep(protocol: Any, **options: Any) -> el.sweeps.Sweep:
     with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".* could not be measured")
+        warnings.filterwarnings("ignore", ".* (could not be measured|was skipped|outlasted)")
         return el.sweep(protocol, **{"trials": 4, "first_trial": 7, "seed": 3, **options})
 
 
