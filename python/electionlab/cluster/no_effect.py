@@ -21,7 +21,7 @@ def not_started(cluster: Cluster) -> set[Label]:
     return {event.node for event in cluster._pending_events() if event.kind == "start"}
 
 
-def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> str:
+def why_no_effect(cluster: Any, action: Mapping[str, Any], event: Event) -> str:
     """Says why an action has just had no effect, and what to do instead."""
     kind, target = action["action"], action.get("node")
     if kind in ("restart", "resume") and target in ("leader", "follower"):

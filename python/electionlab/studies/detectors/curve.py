@@ -297,7 +297,7 @@ def detector_curve(
         lines += [
             {
                 **_summarise_trials(
-                    name, value, complete(point), experiment.observe_ms, experiment.horizon_ms
+                    name, value, complete(point), experiment.observe_ms, horizon_ms
                 ),
                 "seed": seed,
             }
