@@ -57,8 +57,11 @@ def acts_of(point: Any, trial: int) -> dict[int, Act]:
             assert cluster.leader in groups[0]
             action = el.actions.partition(*groups)
         is_skipped, before = lacks_target(action, cluster), cluster.event_count
+        idle = cluster._actions_without_effect()
         if not is_skipped:
             cluster.act(action)
+        if is_skipped or cluster._actions_without_effect() > idle:
+            action = {**action, "restart_after_ms": None}  # No crash means no restart.
         acts[index] = Act(cluster.now, before if is_skipped else before + 1, is_skipped, action)
     return acts
 
