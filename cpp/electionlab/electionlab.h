@@ -147,11 +147,14 @@ class Cluster {
 
 /// An experiment. Without a fault, each trial measures the first election.
 struct Trials {
+    /// The default of `fault_at`. With a `std::optional`, a range would need two pairs of braces.
+    static constexpr DurationRange after_election{{-1}, {-1}};
+
     std::int64_t count = 1000;      ///< from 1 to 1,000,000,000
     std::optional<Action> fault{};  ///< the measurement starts at this fault
     /// The range from which each trial draws the time of the fault. Only a fault may have it. By
     /// default, a leader is elected first, and the fault comes one to two settling times later.
-    std::optional<DurationRange> fault_at{};
+    DurationRange fault_at = after_election;
     Until until = Until::agreed;
     /// The time limit of the measurement. By default it follows from the protocol's time scale.
     std::optional<Duration> horizon{};
