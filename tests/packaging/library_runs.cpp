@@ -93,8 +93,9 @@ int main() {
               refused_parameter([&] { el::Cluster(raft).run_for(ms(-1)); }),
               refused_parameter([&] { return el::Cluster(raft, {.record = false}).trace(); }),
               refused_parameter([&] { return el::run_trials(raft, {.count = -1}); }),
-              refused_parameter(
-                  [&] { return el::run_trials(raft, {.fault = el::crash("leader")}); }),
+              refused_parameter([&] {
+                  return el::run_trials(raft, {.fault = el::crash("leader"), .fault_at = {}});
+              }),
               refused_parameter([&] { return el::check(raft, {.invariants = {"unknown"}}); })}}};
     std::cout << el::Value(results).to_json();
 }
