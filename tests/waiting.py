@@ -12,6 +12,10 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
+import pytest
+
+import electionlab as el
+
 T = TypeVar("T")
 
 #: Only a failing test waits this long, so it is far more than even an overloaded machine needs.
@@ -45,6 +49,14 @@ def ctrl_c_raises() -> Iterator[None]:
         yield
     finally:
         signal.signal(signal.SIGINT, before)
+
+
+def interrupted(call: Callable[..., T], *args: object, **kwargs: object) -> T:
+    """Makes a call that Ctrl-C must end, and returns its partial result."""
+    with pytest.raises(KeyboardInterrupt, match="partial_result"):
+        call(*args, **kwargs)
+    partial: T = el.partial_result()
+    return partial
 
 
 @contextlib.contextmanager

@@ -20,7 +20,7 @@ For engineers
     `advise` weighs a real cluster's timeouts, and `test_raft` tries to break your own Raft. The
     submodule `client` elects a leader among the copies of your service, through etcd or ZooKeeper.
 Shared
-    `types` has what methods return or raise.
+    `types` has what methods return or raise. After Ctrl-C, `partial_result` has what was finished.
 
 A module is imported when one of its names is first used.
 """

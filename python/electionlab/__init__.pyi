@@ -15,6 +15,7 @@ from . import studies as studies
 from . import sweeps as sweeps
 from . import types as types
 from ._core import __version__ as __version__
+from ._util.progress import partial_result as partial_result
 from .checker.search import check as check
 from .classroom.playgrounds import playground as playground
 from .cluster.cluster import Cluster as Cluster

@@ -64,6 +64,7 @@ def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
         "advise",
         "check",
         "compare",
+        "partial_result",
         "playground",
         "presets",
         "sweep",

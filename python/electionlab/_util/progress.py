@@ -161,24 +161,93 @@ def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCa
         yield draw
 
 
-@contextmanager
-def ctrl_c() -> Iterator[threading.Event]:
-    """Yields a `threading.Event` that is set when the user presses Ctrl-C.
+# --- Ctrl-C ---------------------------------------------------------------------------------------
 
-    Outside the main thread the event is never set, because only the main thread receives signals.
+_HINT = "electionlab.partial_result() returns what was finished until then"
+#: The exception does not hold the result, because a notebook forgets it at the next error.
+_partial: list[object] = [None]
+
+
+def partial_result() -> Any:
+    """Returns what a long call had finished when Ctrl-C, or a notebook's stop button, ended it.
+
+    Such a call raises ``KeyboardInterrupt``, so its result is never assigned. Call this function
+    in the next cell, or in an ``except KeyboardInterrupt`` block. The result is kept until another
+    call is interrupted, or a sweep resumes from a journal.
+
+    >>> import electionlab as el
+    >>> try:
+    ...     result = el.sweep(el.Raft(5), trials=100)
+    ... except KeyboardInterrupt:
+    ...     result = el.partial_result()
+
+    Returns:
+        The kind of result that the call returns, such as a `Sweep` of the finished trials. It is
+        None if the call had nothing to keep.
     """
-    pressed = threading.Event()
-    if threading.current_thread() is not threading.main_thread():
-        yield pressed
-        return
-    before = signal.signal(signal.SIGINT, lambda *_: pressed.set())
+    handled = sys.exc_info()[1]
+    is_stale = isinstance(handled, KeyboardInterrupt) and handled.args != (_HINT,)
+    return None if is_stale else _partial[0]
+
+
+def forget_partial_result() -> None:
+    """Releases the memory of `partial_result`."""
+    _partial[0] = None
+
+
+@contextmanager
+def keep_on_ctrl_c(so_far: Callable[[], object]) -> Iterator[None]:
+    """Makes ``so_far()`` the `partial_result` if a ``KeyboardInterrupt`` leaves the block.
+
+    ``so_far`` returns None if there is nothing to keep. If blocks are nested, the outermost one
+    decides, and its ``so_far`` can get the result of the inner one from `partial_result`.
+    """
     try:
-        yield pressed
+        yield
+    except KeyboardInterrupt as error:
+        _partial[0] = so_far()
+        # With a subclass, Python would exit with code 1, and a shell's loop would go on.
+        error.args = () if _partial[0] is None else (_HINT,)
+        raise
+
+
+@contextmanager
+def deferred_ctrl_c() -> Iterator[Callable[[], bool]]:
+    """Delays the ``KeyboardInterrupt`` of a first Ctrl-C until the block ends.
+
+    It yields a function that tells whether Ctrl-C was pressed, so that the block can end in good
+    order. A second Ctrl-C raises at once. Only the main thread receives signals.
+    """
+    pressed = False
+
+    def press(*_: object) -> None:
+        nonlocal pressed
+        if pressed:
+            raise KeyboardInterrupt
+        pressed = True
+
+    before = signal.getsignal(signal.SIGINT)
+    # A handler that C code has installed is None, and could not be restored.
+    if before is None or threading.current_thread() is not threading.main_thread():
+        yield lambda: False
+        return
+    signal.signal(signal.SIGINT, press)
+    try:
+        yield lambda: pressed
     finally:
-        # Restore the previous Ctrl-C handler. That is impossible if C code installed the handler,
-        # in which case `before` is None.
-        if before is not None:
-            signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, before)
+        if pressed:
+            # This also replaces the error of a worker process that the same Ctrl-C has ended.
+            raise KeyboardInterrupt from None
 
 
-__all__ = ["bytes_text", "count_progress", "ctrl_c", "search_progress", "show_status"]
+__all__ = [
+    "bytes_text",
+    "count_progress",
+    "deferred_ctrl_c",
+    "forget_partial_result",
+    "keep_on_ctrl_c",
+    "partial_result",
+    "search_progress",
+    "show_status",
+]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
-from electionlab._util.progress import SearchCallback, search_progress
+from electionlab._util.progress import SearchCallback, keep_on_ctrl_c, search_progress
 from electionlab._util.text import counted
 from electionlab._util.validation import no_such
 from electionlab.actions import command
@@ -420,14 +420,18 @@ def matrix(
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it.
+        KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then returns the finished cells.
     """
-    cells = []
-    with search_progress(progress) as on_progress:
+    cells: list[Cell] = []
+    with (
+        keep_on_ctrl_c(lambda: Matrix(cells) if cells else None),
+        search_progress(progress) as on_progress,
+    ):
         for name in _chosen_names("rows", rows, list(ROWS)):
             for condition in _chosen_names("conditions", conditions, list(CONDITIONS)):
                 cell = _check_cell(name, CONDITIONS[condition], states, threads, on_progress)
                 cells.append(cell)
-                # If the user interrupted the model checker, skip the remaining checks and return
+                # If the progress function stopped the check, skip the remaining checks and return
                 # the results so far, including the unfinished one.
                 if cell.result.interrupted:
                     return Matrix(cells)

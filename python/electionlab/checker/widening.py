@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from electionlab._util.progress import SearchCallback
+from electionlab._util.progress import SearchCallback, keep_on_ctrl_c, partial_result
 from electionlab._util.text import counted
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
@@ -140,6 +140,13 @@ def widen(
     """
     done: list[CheckResult] = []
     left = float(MAX_WORK)
+
+    def so_far() -> CheckResult | None:
+        last: CheckResult | None = partial_result()
+        if last is not None:
+            last._take_over_searches(done)
+        return last
+
     for level in _LEVELS:
         wider = request | {
             "bounds": request["bounds"] | {name: getattr(level, name) for name in _WIDENED_BOUNDS}
@@ -153,8 +160,9 @@ def widen(
             continue
         seen = sum(earlier.states for earlier in done)
         meter = _WorkMeter(prices, min(left, MAX_WORK * _WORK_SHARE), seen, on_progress)
-        result = search(wider, meter)
-        if meter.ran_out and not result.by_signal:
+        with keep_on_ctrl_c(so_far):
+            result = search(wider, meter)
+        if meter.ran_out:
             result.interrupted = False
             result.bounds_hit.append("work")
         result._take_over_searches(done)

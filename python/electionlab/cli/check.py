@@ -26,6 +26,7 @@ from electionlab.cli.output import (
     echo,
     print_json,
     save_plot,
+    until_ctrl_c,
     write_file,
 )
 
@@ -126,7 +127,8 @@ def check(
         sources = (context.get_parameter_source(name) for name in names.split())
         return any(source is not None and source.name != "DEFAULT" for source in sources)
 
-    result = explore(
+    result, interrupted = until_ctrl_c(
+        explore,
         chosen,
         invariant or None,
         options=options,
@@ -153,7 +155,7 @@ def check(
         echo(str(result))
         for found in result.counterexamples:
             echo(f"\n{found}")
-    raise typer.Exit(1 if result.violated else 130 if result.by_signal else 0)
+    raise typer.Exit(1 if result.violated else 130 if interrupted else 0)
 
 
 def _json_document(result: CheckResult) -> dict[str, Any]:

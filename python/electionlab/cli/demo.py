@@ -150,8 +150,6 @@ def tell_partition(name: str, seed: int) -> str:
 def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
     """Runs three curves of Figure 16, and yields a table of their medians beside the paper's."""
     result = fig16.run(trials, curves=CURVES, threads=threads, progress=False)
-    if result.interrupted:
-        raise KeyboardInterrupt
     published = fig16.published()
     yield f"{'timeout':<10} {'simulated':>12} {'Raft paper':>12}"
     for curve, times in result.downtime_ms.items():

@@ -10,12 +10,13 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec
+from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeVar
 
 import typer
 
 from electionlab._util import system
 from electionlab._util.json_data import json_value
+from electionlab._util.progress import partial_result
 from electionlab._util.untrusted import for_spreadsheet, shown
 
 if TYPE_CHECKING:
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
 
 P = ParamSpec("P")
+T = TypeVar("T")
 
 #: The file formats that --plot can write.
 PLOT_SUFFIXES = (".png", ".svg", ".pdf")
@@ -82,6 +84,16 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
             raise typer.Exit(2) from None
 
     return wrapped
+
+
+def until_ctrl_c(call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> tuple[T, bool]:
+    """Returns the result of a long call and False, or after Ctrl-C its partial result and True."""
+    try:
+        return call(*args, **kwargs), False
+    except KeyboardInterrupt:
+        if (partial := partial_result()) is None:
+            raise
+        return partial, True
 
 
 def print_json(value: Any) -> None:

@@ -19,7 +19,13 @@ from electionlab.cli.options import (
     Threads,
     options_from,
 )
-from electionlab.cli.output import check_output_files, print_json, save_plot, write_table
+from electionlab.cli.output import (
+    check_output_files,
+    print_json,
+    save_plot,
+    until_ctrl_c,
+    write_table,
+)
 from electionlab.model.network import Network
 from electionlab.studies import fig16 as figure16
 from electionlab.studies.detectors import curve as detection
@@ -58,7 +64,8 @@ def fig16(
     if model not in figure16.MODELS:
         raise no_such("--model", model, figure16.MODELS)
     check_output_files(plot=plot, csv=csv)
-    result = figure16.run(
+    result, interrupted = until_ctrl_c(
+        figure16.run,
         seed=seed,
         threads=threads,
         progress=False if quiet else None,
@@ -66,7 +73,7 @@ def fig16(
         curves=[curve.strip() for curve in curves.split(",")] if curves else None,
         **settings,
     )
-    if result.interrupted:
+    if interrupted:
         typer.echo("interrupted: showing only the finished trials", err=True)
     if result.curves:
         write_table(csv, result.to_frame)
@@ -78,7 +85,7 @@ def fig16(
         typer.echo(result)
     if plot is not None and result.curves:
         save_plot(lambda: result.plot()[0], plot)
-    raise typer.Exit(130 if result.interrupted else 0)
+    raise typer.Exit(130 if interrupted else 0)
 
 
 def detectors(
@@ -179,7 +186,8 @@ def matrix(
       electionlab study matrix --markdown --csv cells.csv
     """  # noqa: D301
     check_output_files(csv=csv)
-    found = fault_matrix(
+    found, interrupted = until_ctrl_c(
+        fault_matrix,
         rows or None,
         under or None,
         threads=threads or None,
@@ -191,6 +199,6 @@ def matrix(
         print_json({"cells": found.to_frame().to_dict("records")})
     else:
         typer.echo(found.to_markdown().rstrip() if markdown else str(found))
-    if any(cell.result.by_signal for cell in found):
+    if interrupted:
         typer.echo("interrupted: showing only the finished cells", err=True)
         raise typer.Exit(130)

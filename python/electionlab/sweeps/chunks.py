@@ -9,18 +9,15 @@ from __future__ import annotations
 import dataclasses
 import math
 import pickle
-import queue
-import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Executor, Future
 from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 from electionlab._core import trial_totals
-from electionlab._util import system
+from electionlab._util.pool import Pool
 from electionlab._util.validation import no_such
 from electionlab.cluster.cluster import Cluster
 from electionlab.experiments import function_name
@@ -47,8 +44,6 @@ SHORT_S, LONG_S = 0.04, 0.4
 #: far.
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
-#: How many times a batch of trials is retried after its worker process has died.
-MAX_RETRIES = 8
 #: A sweep checks for Ctrl-C every POLL_S seconds. After Ctrl-C, it waits up to LAST_S seconds for
 #: the trials that are still running.
 POLL_S, LAST_S = 0.01, 0.06
@@ -207,20 +202,6 @@ def size_of(columns: Columns) -> int:
     return len(columns["measured"])
 
 
-def _is_dask(executor: Any) -> bool:
-    return hasattr(executor, "get_executor") and hasattr(executor, "scheduler_info")
-
-
-def _can_submit(executor: Any) -> bool:
-    return callable(getattr(executor, "submit", None))
-
-
-def _count_workers(executor: Any) -> int:
-    if _is_dask(executor):
-        return max(1, int(sum(executor.ncores().values())))
-    return int(getattr(executor, "_max_workers", None) or system.usable_threads())
-
-
 def _refuse_unpicklable(protocol: object, error: BaseException) -> None:
     """Names the attribute of a protocol in Python whose pickling raises ``error``, if any."""
     for name, value in protocol._settings().items() if isinstance(protocol, UserProtocol) else ():
@@ -247,47 +228,17 @@ class Runner:
     def __init__(
         self, executor: Any, threads: int, measures: tuple[str, ...] | None, *, saving: bool
     ) -> None:
-        self._stop_requested = threading.Event()
-        self._measures = measures
-        self._finished_futures: queue.SimpleQueue[Future[tuple[Columns, float]]] = (
-            queue.SimpleQueue()
-        )
-        self._chunks_in_flight: dict[Any, tuple[Progress, int, int, int]] = {}
-        if executor is not None and not (_is_dask(executor) or _can_submit(executor)):
-            raise ValueError(
-                f"executor={executor!r}: must be a concurrent.futures.Executor, a "
-                "distributed.Client, or None for threads"
-            )
-        if executor is not None and not system.HAS_THREADS:
-            system.warn_of_one_core("executor", executor)
-            executor = None
-        self._owns_pool = executor is None
-        if executor is None:
-            self.slots = system.usable_threads(threads)
-            # The threads run in parallel, because the engine releases the GIL.
-            self._pool: Executor = system.thread_pool(self.slots, "sweep")
-        elif _is_dask(executor):
-            self.slots = 2 * _count_workers(executor)
-            self._pool = executor.get_executor(pure=False, retries=MAX_RETRIES)
-        else:
-            self.slots = 2 * _count_workers(executor)
-            self._pool = executor
-        self.wanted_s = LONG_S if saving or not self._owns_pool else SHORT_S
+        self.pool: Pool[tuple[Progress, int, int]] = Pool(executor, threads)
+        self.measures = measures
+        self.wanted_s = LONG_S if saving or not self.pool.is_local else SHORT_S
 
-    @property
-    def busy(self) -> int:
-        """The number of batches of trials that were submitted and are not yet collected."""
-        return len(self._chunks_in_flight)
-
-    def submit(self, progress: Progress, first: int, count: int, losses: int = 0) -> None:
+    def submit(self, progress: Progress, first: int, count: int) -> None:
         """Submits ``count`` trials, starting with trial number ``first``, as one batch."""
         work = progress.point.work
-        args: list[Any] = [work, progress.point.seed, first, count, self._measures]
-        if self._owns_pool:
-            args.append(lambda _: not self._stop_requested.is_set())
-        future = self._pool.submit(run_chunk, *args)
-        self._chunks_in_flight[future] = (progress, first, count, losses)
-        future.add_done_callback(self._finished_futures.put)
+        args: list[Any] = [work, progress.point.seed, first, count, self.measures]
+        if self.pool.is_local:
+            args.append(lambda _: not self.pool.stopping.is_set())
+        self.pool.submit((progress, first, count), run_chunk, *args)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:
         """Waits for a batch of trials to finish, and returns its result.
@@ -298,22 +249,13 @@ class Runner:
         Raises:
             Exception: Any exception that the chunk raised.
         """
-        try:
-            future = self._finished_futures.get(timeout=timeout_s)
-        except queue.Empty:
+        if (ended := self.pool.next(timeout_s)) is None:
             return None
-        entry = self._chunks_in_flight.pop(future, None)
-        if entry is None:
-            return None
-        progress, first, count, losses = entry
+        (progress, first, count), future = ended
         error = future.exception()
-        if error is not None and type(error).__name__ == "KilledWorker" and losses < MAX_RETRIES:
-            # The worker died and Dask has used up its own retries, so submit these trials again.
-            self.submit(progress, first, count, losses + 1)
-            return None
         progress.running -= 1
         if error is not None:
-            if not self._owns_pool:
+            if not self.pool.is_local:
                 _refuse_unpicklable(progress.point.protocol, error)
             raise error
         columns, seconds = future.result()
@@ -322,19 +264,6 @@ class Runner:
             progress.seconds_per_trial = seconds / done
             progress.last_trials = max(progress.last_trials, done)
         return progress, first, count, columns, seconds
-
-    def stop(self) -> None:
-        """Asks trials on local threads to stop soon, and cancels batches that have not started."""
-        self._stop_requested.set()
-        for future in list(self._chunks_in_flight):
-            if future.cancel():
-                self._chunks_in_flight.pop(future, None)
-
-    def close(self) -> None:
-        """Shuts down without waiting. Trials that are still running finish in the background."""
-        self.stop()
-        if self._owns_pool:
-            self._pool.shutdown(wait=False, cancel_futures=True)
 
 
 __all__: Sequence[str] = ["FLAGS", "Columns", "Progress", "Runner", "run_chunk", "size_of"]

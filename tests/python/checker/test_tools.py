@@ -20,7 +20,7 @@ import electionlab as el
 from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.shrinking import Trials, by_hand, watch_for
 from tests.python.cli.helpers import PNG, call, document, in_a_folder, refused
-from tests.waiting import DEADLINE_S, read_until
+from tests.waiting import DEADLINE_S, interrupted, read_until
 
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own
 
@@ -618,9 +618,8 @@ def test_ctrl_c_in_a_python_callback_stops_the_check(where: str) -> None:
 
     bounds = el.checker.Bounds(states=1_000_000)
     if where == "progress":
-        result = el.check(el.Raft(3), bounds=bounds, progress=pressed)
+        result = interrupted(el.check, el.Raft(3), bounds=bounds, progress=pressed)
     else:
-        result = el.check(el.Raft(3), [pressed], bounds=bounds)
+        result = interrupted(el.check, el.Raft(3), [pressed], bounds=bounds)
     assert result.interrupted
-    assert result.by_signal
     assert result.verdict == "nothing is violated so far, but the search was stopped"

@@ -8,7 +8,9 @@ import pickle
 import pytest
 
 import electionlab as el
+from electionlab._util.progress import forget_partial_result
 from electionlab.debugger.session import Session
+from tests.waiting import interrupted
 
 
 class Quiet(el.UserProtocol):
@@ -113,7 +115,9 @@ def interrupted_check(box):
     def interrupts(state):
         raise KeyboardInterrupt(box)
 
-    return el.check(Quiet(nodes=1), [interrupts])
+    result = interrupted(el.check, Quiet(nodes=1), [interrupts])
+    forget_partial_result()
+    return result
 
 
 CYCLES = {

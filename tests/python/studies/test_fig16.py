@@ -18,6 +18,7 @@ import pytest
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import make_protocol
 from electionlab.studies import fig16
+from tests.waiting import interrupted
 
 #: KS distance of the fitted model itself to each published curve, at 100,000 trials (10,000 for
 #: 150-150), as docs/validation/fig16.md lists them.
@@ -266,7 +267,9 @@ def test_ctrl_c_keeps_what_was_finished() -> None:
             signal.raise_signal(signal.SIGINT)
 
     progress: Any = press_ctrl_c  # it is passed on to the sweep, which accepts a function
-    result = fig16.run(3_000_000, curves=["12-24", "150-300"], threads=1, progress=progress)
+    result = interrupted(
+        fig16.run, 3_000_000, curves=["12-24", "150-300"], threads=1, progress=progress
+    )
     assert result.interrupted
     assert result.curves == ("12-24",)
     times = result.downtime_ms["12-24"]

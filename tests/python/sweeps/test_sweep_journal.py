@@ -20,6 +20,7 @@ import pytest
 
 import electionlab as el
 from electionlab.sweeps.journal import Journal, JournalError
+from tests.waiting import interrupted
 
 CUTS = 160
 KILLS = 40
@@ -182,7 +183,7 @@ def test_interrupted_run_is_in_the_journal(tmp_path: Path, reference: tuple[byte
         if done and path.exists():
             signal.raise_signal(signal.SIGINT)
 
-    first = run(save=path, progress=press)
+    first = interrupted(run, save=path, progress=press)
     assert first.interrupted
     assert 0 < sum(first.trials) == len(trials_in(path))
     second = run(save=path, resume=True)

@@ -21,6 +21,7 @@ from electionlab import experiments
 from electionlab.sweeps.estimates import estimate
 from electionlab.sweeps.points import canonical_json
 from tests.python.model.python_protocols import PythonBully, PythonRaft
+from tests.waiting import interrupted
 
 RANGES = [(150, 155), (150, 200), (150, 300)]
 CRASH = experiments.leader_crash()
@@ -538,7 +539,7 @@ def test_progress_bar_is_drawn_on_stderr(capsys: pytest.CaptureFixture[str]) -> 
 
 
 @pytest.mark.parametrize("nodes", [5, 200])
-def test_ctrl_c_returns_the_finished_trials(nodes: int) -> None:
+def test_ctrl_c_raises_and_keeps_the_finished_trials(nodes: int) -> None:
     reported: list[int] = []
 
     def press_ctrl_c(finished: int, planned: int) -> None:
@@ -546,8 +547,13 @@ def test_ctrl_c_returns_the_finished_trials(nodes: int) -> None:
             reported.append(finished)
             signal.raise_signal(signal.SIGINT)
 
-    result = el.sweep(
-        el.Raft(nodes=nodes), experiment=CRASH, trials=50_000_000, seed=1, progress=press_ctrl_c
+    result = interrupted(
+        el.sweep,
+        el.Raft(nodes=nodes),
+        experiment=CRASH,
+        trials=50_000_000,
+        seed=1,
+        progress=press_ctrl_c,
     )
     assert result.interrupted
     assert len(reported) == 1  # the sweep did not go on to another round

@@ -31,7 +31,7 @@ from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps import intervals
 from electionlab.sweeps.formulas import NfdQuality, nfd_s_quality
-from electionlab.sweeps.run import complete, sweep
+from electionlab.sweeps.run import sweep
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -297,7 +297,11 @@ def detector_curve(
         lines += [
             {
                 **_summarise_trials(
-                    name, value, complete(point), experiment.observe_ms, horizon_ms
+                    name,
+                    value,
+                    {n: point.column(n) for n in point.measures},
+                    experiment.observe_ms,
+                    horizon_ms,
                 ),
                 "seed": seed,
             }

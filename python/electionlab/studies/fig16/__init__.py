@@ -27,6 +27,7 @@ from electionlab import _core
 from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
+from electionlab._util.progress import keep_on_ctrl_c, partial_result
 from electionlab.delays import DelayLike, exponential, hyperexponential
 from electionlab.experiments import leader_crash
 from electionlab.model.network import Machine, Network, plain
@@ -249,9 +250,10 @@ def run(
             `Fig16.sweep`.
 
     Returns:
-        The downtime of every trial. After Ctrl-C, only finished trials are included.
+        The downtime of every trial.
 
     Raises:
+        KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished trials.
         ValueError: An argument is out of range; the message names it.
 
     Source: Ongaro and Ousterhout, USENIX ATC 2014, section 9.3 and Figure 16.
@@ -263,48 +265,53 @@ def run(
     ranges = {str(curve): _read_curve(curve) for curve in (CURVES if curves is None else curves)}
     if not ranges:
         raise ValueError("curves=[]: must name at least one, such as 150-300")
-    found = sweep(
-        make_protocol(
-            "raft",
-            5,
-            {
-                "timeout_policy": model.timeout_policy,
-                "tick_ms": 1.0,
-                "logs": [*map(list, LOGS)],
-            },
-        ),
-        [
-            {"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
-            for low, high in ranges.values()
-        ],
-        # In the Raft authors' experiment, all servers received a heartbeat at the same instant
-        # before the leader crashed. after_heartbeats=0 reproduces that synchronised start.
-        experiment=leader_crash(after_heartbeats=0, leader=1, horizon_ms=horizon_ms),
-        network=Network(one_way_delay_ms=model.one_way_delay_ms),
-        machine=Machine(
-            write_delay_ms=model.write_delay_ms,
-            processing_ms=model.processing_ms,
-            timer_lateness_ms=model.timer_lateness_ms,
-            clock_drift_ppm=model.clock_drift_ppm,
-        ),
-        measures=["agreed_ms"],
-        trials=trials,
-        seed=seed,
-        threads=threads,
-        progress=progress,
-    )
-    # The sweep draws the crash from the sending of that heartbeat, but the model from its handling.
+    # The sweep draws the crash from the sending of a heartbeat, but the model from its handling.
     # The leader is silent in between, so the later crash only shortens each downtime by this lag.
     lag_ms = sum(
         float(np.median(_core.draw_distribution(plain(delay), 10_001, 0)))
         for delay in (model.one_way_delay_ms, model.processing_ms)
     )
-    times = {
-        curve: point.column("agreed_ms") - lag_ms
-        for curve, point in zip(ranges, found, strict=True)
-        if any(point.trials)
-    }
-    return Fig16(seed, model, times, found, float(horizon_ms))
+
+    def figure(found: Sweep) -> Fig16:
+        times = {
+            curve: point.column("agreed_ms") - lag_ms
+            for curve, point in zip(ranges, found, strict=True)
+            if any(point.trials)
+        }
+        return Fig16(seed, model, times, found, float(horizon_ms))
+
+    with keep_on_ctrl_c(lambda: partial_result() and figure(partial_result())):
+        found = sweep(
+            make_protocol(
+                "raft",
+                5,
+                {
+                    "timeout_policy": model.timeout_policy,
+                    "tick_ms": 1.0,
+                    "logs": [*map(list, LOGS)],
+                },
+            ),
+            [
+                {"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
+                for low, high in ranges.values()
+            ],
+            # In the Raft authors' experiment, all servers received a heartbeat at the same instant
+            # before the leader crashed. after_heartbeats=0 reproduces that synchronised start.
+            experiment=leader_crash(after_heartbeats=0, leader=1, horizon_ms=horizon_ms),
+            network=Network(one_way_delay_ms=model.one_way_delay_ms),
+            machine=Machine(
+                write_delay_ms=model.write_delay_ms,
+                processing_ms=model.processing_ms,
+                timer_lateness_ms=model.timer_lateness_ms,
+                clock_drift_ppm=model.clock_drift_ppm,
+            ),
+            measures=["agreed_ms"],
+            trials=trials,
+            seed=seed,
+            threads=threads,
+            progress=progress,
+        )
+    return figure(found)
 
 
 _STATISTICS: dict[str, Callable[[npt.NDArray[np.float64]], Any]] = {

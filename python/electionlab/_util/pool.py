@@ -1,0 +1,117 @@
+"""Runs jobs where the arguments ``executor`` and ``threads`` of a long call say."""
+
+from __future__ import annotations
+
+import math
+import queue
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Executor, Future
+from typing import Any, Generic, TypeVar
+
+from electionlab._util import system
+
+Tag = TypeVar("Tag")
+
+#: How many times a job is retried after its Dask worker has died.
+MAX_RETRIES = 8
+#: How often a Dask scheduler is asked for its workers, in seconds.
+RECOUNT_S = 0.25
+
+
+class Pool(Generic[Tag]):
+    """Local threads or the caller's executor, with the jobs that are in flight there.
+
+    Submit jobs while `busy` is below `slots`, collect them with `next`, and always call `close`.
+
+    Args:
+        executor: Any ``concurrent.futures.Executor``, a Dask ``Client``, or None for local threads.
+        threads: The number of local threads, or 0 for one per core.
+
+    Attributes:
+        is_local: Whether jobs run on the pool's own threads. Otherwise they must be picklable.
+        is_dask: Whether they run on a Dask cluster.
+        stopping: Is set by `stop`. A local job should watch it, because Python waits for its
+            threads before it exits.
+
+    Raises:
+        ValueError: ``executor`` is none of these.
+    """
+
+    def __init__(self, executor: Any, threads: int) -> None:
+        if executor is not None and not callable(getattr(executor, "submit", None)):
+            raise ValueError(
+                f"executor={executor!r}: must be a concurrent.futures.Executor, a "
+                "distributed.Client, or None for threads"
+            )
+        if executor is not None and not system.HAS_THREADS:
+            system.warn_of_one_core("executor", executor)
+            executor = None
+        self.is_local = executor is None
+        self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
+        self.stopping = threading.Event()
+        self._finished: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
+        self._in_flight: dict[Future[Any], tuple[Tag, tuple[Any, ...], int]] = {}
+        self._executor: Executor = executor
+        if self.is_local:
+            self._workers = system.usable_threads(threads)
+            # The threads run in parallel, because the engine releases the GIL.
+            self._executor = system.thread_pool(self._workers, "sweep")
+        elif self.is_dask:
+            self._client, self._counted_at = executor, -math.inf
+            self._executor = executor.get_executor(pure=False, retries=MAX_RETRIES)
+        else:
+            self._workers = getattr(executor, "_max_workers", None) or system.usable_threads()
+
+    @property
+    def slots(self) -> int:
+        """How many jobs in flight keep the present workers busy."""
+        if self.is_dask and time.monotonic() >= self._counted_at + RECOUNT_S:
+            # An adaptive cluster starts its first worker only when a job is waiting.
+            self._workers = max(1, sum(self._client.nthreads().values()))
+            self._counted_at = time.monotonic()
+        # A remote worker runs its second job while the result of its first is in flight.
+        return self._workers if self.is_local else 2 * self._workers
+
+    @property
+    def busy(self) -> int:
+        """The number of jobs that were submitted and are not yet collected."""
+        return len(self._in_flight)
+
+    def submit(self, tag: Tag, function: Callable[..., Any], *args: Any) -> None:
+        """Submits ``function(*args)``. The tag stays in this process, and `next` returns it."""
+        self._submit(tag, (function, *args), 0)
+
+    def _submit(self, tag: Tag, call: tuple[Any, ...], losses: int) -> None:
+        future = self._executor.submit(*call)
+        self._in_flight[future] = (tag, call, losses)
+        future.add_done_callback(self._finished.put)
+
+    def next(self, timeout_s: float) -> tuple[Tag, Future[Any]] | None:
+        """Waits for a job to end, and returns its tag and its future, or None if none has."""
+        try:
+            future = self._finished.get(timeout=timeout_s)
+        except queue.Empty:
+            return None
+        if future not in self._in_flight:
+            return None
+        tag, call, losses = self._in_flight.pop(future)
+        if type(future.exception()).__name__ == "KilledWorker" and losses < MAX_RETRIES:
+            # The worker died, and Dask has used up its own retries.
+            self._submit(tag, call, losses + 1)
+            return None
+        return tag, future
+
+    def stop(self) -> None:
+        """Sets `stopping`, and cancels the jobs that have not started."""
+        self.stopping.set()
+        for future in list(self._in_flight):
+            if future.cancel():
+                del self._in_flight[future]
+
+    def close(self) -> None:
+        """Stops without waiting. Jobs that are still running finish in the background."""
+        self.stop()
+        if self.is_local:
+            self._executor.shutdown(wait=False, cancel_futures=True)
