@@ -32,6 +32,8 @@ Columns = dict[str, npt.NDArray[Any]]
 FLAGS = ("measured", "censored", "violated")
 #: The column whose bit i says that the end of a trial cut the i-th of the engine's totals short.
 LOWER_BOUNDS = "lower_bounds"
+#: The time with two leaders, and the flag that a result keeps in its place if it was not requested.
+SPLIT_BRAIN, HAD_SPLIT_BRAIN = "split_brain_ms", "had_split_brain"
 #: The stages of a failover, which have the bits after those of the totals.
 STAGES = ("detection_ms", "elected_ms", "followed_ms", "agreed_ms")
 
@@ -136,6 +138,9 @@ def run_chunk(
         # Copy the columns, because each is a view that keeps the engine's whole table in memory.
         bounded = bounded_measures(work.experiment)
         kept = {*measures, *FLAGS, *([LOWER_BOUNDS] if {*measures} & bounded else [])}
+        if SPLIT_BRAIN in table.keys() - kept:
+            table[HAD_SPLIT_BRAIN] = (table[SPLIT_BRAIN] > 0).view(np.uint8)
+            kept.add(HAD_SPLIT_BRAIN)
         table = {name: column.copy() for name, column in table.items() if name in kept}
     return table, time.perf_counter() - started
 

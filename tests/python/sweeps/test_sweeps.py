@@ -523,7 +523,7 @@ def test_a_sweep_result_round_trips_through_parquet(whole: el.sweeps.Sweep, tmp_
 
 def test_only_the_measures_asked_for_are_kept() -> None:
     result = raft(measures=["agreed_ms"])
-    assert result.measures == ("agreed_ms", "measured", "censored", "violated")
+    assert result.measures == ("agreed_ms", "measured", "censored", "violated", "had_split_brain")
 
 
 def test_the_progress_callback_sees_every_trial() -> None:

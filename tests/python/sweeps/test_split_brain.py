@@ -1,0 +1,53 @@
+"""A sweep shows how often its points have two leaders at once."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from scipy import stats
+
+import electionlab as el
+from electionlab.sweeps import Estimate, Sweep, split_brain
+from electionlab.sweeps.estimates import estimate
+
+
+def share(hits: int, trials: int) -> Estimate:
+    return estimate((np.arange(trials) < hits).astype(int), "share")
+
+
+def bully(*timeouts: int, **more: Any) -> Sweep:
+    """Answers take 10 to 20 ms, so a shorter timeout always gives two leaders."""
+    over = {"answer_timeout_ms": list(timeouts), "nodes": [5]}
+    return el.sweep(el.Bully(5), over, trials=200, **more)
+
+
+def test_the_p_value_is_that_of_scipy() -> None:
+    rng = np.random.default_rng(1)
+    for n, m in rng.integers(1, 3000, (40, 2)):
+        a, b = rng.binomial([n, m], rng.random() ** 3 * np.array([1, 0.8]))
+        expected = stats.fisher_exact([[a, n - a], [b, m - b]], "greater").pvalue
+        assert split_brain._fisher_p(share(a, n), share(b, m)) == pytest.approx(expected, 1e-6, 0)
+
+
+@pytest.mark.parametrize("points", [2, 30])
+def test_the_luckiest_of_equal_points_rarely_makes_another_look_worse(points: int) -> None:
+    known = [share(hits, 200) for hits in range(201)]
+    draws = np.random.default_rng(2).binomial(200, 0.2, (6000 // points, points))
+    alarms = [any(split_brain.worse_than_safest([known[k] for k in row])) for row in draws]
+    assert np.mean(alarms) < 0.05
+
+
+def test_a_point_with_few_trials_is_not_the_safest() -> None:
+    found = [share(0, 0), share(0, 3), share(1, 1000), share(3, 1000), share(30, 1000)]
+    assert split_brain.worse_than_safest(found) == [False] * 4 + [True]
+
+
+@pytest.mark.parametrize("measures", [None, ["agreed_ms"], ["split_brain_ms"]])
+def test_every_result_knows_its_shares(measures: Any, tmp_path: Path) -> None:
+    bully(5, 50, measures=measures).to_parquet(tmp_path / "r.parquet")
+    result = Sweep.read_parquet(tmp_path / "r.parquet")
+    assert [one.value for one in split_brain.shares(result)] == [1, 0]
+    assert split_brain.shares(result, [[0, 1]])[0].value == 0.5
