@@ -10,6 +10,7 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import itertools
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -190,65 +191,57 @@ def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Arra
     return tail
 
 
-def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
+def _survival_of_samples(ordered: Array) -> Callable[[Array], Array]:
+    gaps = ordered.size - 1
+
+    def tail(x: Array) -> Array:
+        # Each gap between two neighbouring samples is equally likely, also if its width is 0.
+        end = np.clip(np.searchsorted(ordered, x, side="right"), 1, gaps)
+        width = np.maximum(ordered[end] - ordered[end - 1], 1e-100)
+        return np.asarray((gaps - end + np.clip((ordered[end] - x) / width, 0, 1)) / gaps)
+
+    return tail
+
+
+def _survival_from_minimum(spec: Mapping[str, Any], low: float, x: Array) -> Array:
+    """Returns P(delay > x) of a formula, for values of x from its minimum ``low`` on."""
+    kind, late = spec["kind"], np.maximum(x - low, 0.0)
+    never = np.zeros_like(late)
+    if kind == "uniform" and spec["max_ms"] > low:
+        return np.asarray(np.maximum(spec["max_ms"] - x, 0.0) / (spec["max_ms"] - low))
+    if kind in ("exponential", "hyperexponential"):
+        rare = spec.get("tail_probability", 0.0)
+        parts = (1 - rare, spec["mean_ms"]), (rare, spec.get("tail_mean_ms"))
+        return np.asarray(sum((p * np.exp(-late / mean) for p, mean in parts if mean), never))
+    if kind == "normal":
+        mean, deviation = spec["mean_ms"], spec["deviation_ms"]
+        return _normal_tail((x - mean) / deviation) if deviation else np.where(x < mean, 1.0, 0.0)
+    if kind == "lognormal" and spec["median_ms"]:
+        return _normal_tail(_safe_log(late / spec["median_ms"]) / spec["sigma"])
+    if kind == "pareto" and spec["scale_ms"]:
+        return np.asarray((1 + late / spec["scale_ms"]) ** -spec["shape"])
+    return never
+
+
+def survival(delay: Delay) -> tuple[Callable[[Array], Array], Array]:
     """Returns the survival function P(delay > x), and the values of x where it is not smooth.
 
     All times are in ms.
     """
-    spec = dict(delay.spec)
-    kind, low = spec["kind"], float(spec.get("min_ms", 0.0))
-    if kind == "constant":
-        at = float(spec["ms"])
-        return lambda x: np.where(x < at, 1.0, 0.0), [at]
-    if kind == "uniform":
-        high = float(spec["max_ms"])
-        if high == low:
-            return lambda x: np.where(x < low, 1.0, 0.0), [low]
-        return lambda x: np.clip((high - x) / (high - low), 0.0, 1.0), [low, high]
-    if kind == "empirical":
-        known = np.asarray(spec["quantiles_ms"], dtype=np.float64)
-        levels = np.linspace(0.0, 1.0, known.size)
-        # The delay distribution is a list of quantiles. If a value is repeated in the list, P(delay
-        # > x) drops abruptly at that value. For each distinct value v in `atoms`, `least` holds
-        # P(delay < v) and `at_most` holds P(delay <= v).
-        atoms, first = np.unique(known[::-1], return_index=True)
-        at_most = levels[::-1][first]
-        least = levels[np.unique(known, return_index=True)[1]]
-
-        def empirical_tail(x: Array) -> Array:
-            cell = np.searchsorted(atoms, x, side="right") - 1
-            inside = np.clip(cell, 0, atoms.size - 2)
-            share = (x - atoms[inside]) / (atoms[inside + 1] - atoms[inside])
-            below = at_most[inside] + share * (least[inside + 1] - at_most[inside])
-            return np.where(cell < 0, 1.0, np.where(cell >= atoms.size - 1, 0.0, 1.0 - below))
-
-        if atoms.size == 1:
-            return lambda x: np.where(x < atoms[0], 1.0, 0.0), [float(atoms[0])]
-        return empirical_tail, [float(x) for x in atoms]
-    mean = float(spec.get("mean_ms", 0.0))
-    if kind == "exponential":
-        return lambda x: np.exp(-np.maximum(x - low, 0.0) / mean) if mean else 1.0 * (x < low), [
-            low
-        ]
-    if kind == "hyperexponential":
-        tail, chance = float(spec["tail_mean_ms"]), float(spec["tail_probability"])
-
-        def two_tails(x: Array) -> Array:
-            late = np.maximum(x - low, 0.0)
-            return (1 - chance) * np.exp(-late / mean) + chance * np.exp(-late / tail)
-
-        return two_tails, [low]
-    if kind == "normal":
-        deviation = float(spec["deviation_ms"])
-        return lambda x: np.where(x < low, 1.0, _normal_tail((x - mean) / deviation)), [low]
-    if kind == "lognormal":
-        median, sigma = float(spec["median_ms"]), float(spec["sigma"])
-        corners = [low, low + median * math.exp(-4 * sigma)]
-        return lambda x: _normal_tail((_safe_log(x - low) - _safe_log(median)) / sigma), corners
-    if kind == "percentiles":
-        return _survival_of_percentiles(spec["times_ms"]), [time for _, time in spec["times_ms"]]
-    scale, shape = float(spec["scale_ms"]), float(spec["shape"])
-    return lambda x: (1 + np.maximum(x - low, 0.0) / scale) ** -shape, [low]
+    spec = delay.spec
+    low = spec.get("min_ms", spec.get("ms", 0.0))
+    if spec["kind"] == "empirical":
+        corners = np.asarray(spec["quantiles_ms"], dtype=np.float64)
+        low, tail = corners[0], _survival_of_samples(corners)
+    elif spec["kind"] == "percentiles":
+        corners = np.array([low, *(time for _, time in spec["times_ms"])])
+        tail = _survival_of_percentiles(spec["times_ms"])
+    else:
+        corners = np.array([low, spec.get("max_ms", low)], dtype=np.float64)
+        if spec["kind"] == "lognormal":
+            corners[1] += spec["median_ms"] * math.exp(-4 * spec["sigma"])
+        tail = functools.partial(_survival_from_minimum, spec, low)
+    return lambda x: np.where(x < low, 1.0, tail(x)), corners
 
 
 @explained

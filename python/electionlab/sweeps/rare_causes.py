@@ -12,6 +12,7 @@ import numpy as np
 from electionlab.actions import Action
 from electionlab.delays import Delay
 from electionlab.sweeps.estimates import Estimate
+from electionlab.sweeps.formulas import survival
 from electionlab.sweeps.points import Work
 
 #: Roughly how many messages, writes or steps a failover waits for.
@@ -118,13 +119,16 @@ def values_named(setting: Any, name: str) -> Iterator[Any]:
             yield from values_named(item, name)
 
 
-def chance_above(chance: float, delay: Any, ms: float, extra_ms: float = 0) -> float:
-    """Returns the probability that an event happens, and that its delay exceeds ``ms``."""
-    ms -= extra_ms
-    if isinstance(delay, dict):
-        return chance * Delay(delay)._share_above(ms)
-    low, high = np.min(delay), np.max(delay)
-    return chance * float(ms < high if low == high else np.interp(ms, [low, high], [1, 0]))
+def chance_above(chance: float, delay: Any, ms: Any, extra_ms: float = 0) -> Any:
+    """Returns the probability that an event happens, and that its delay exceeds ``ms``.
+
+    ``delay`` is in the engine's form. The result is a float, or an array if ``ms`` is one.
+    """
+    if not isinstance(delay, dict):
+        delay = {"kind": "uniform", "min_ms": np.min(delay), "max_ms": np.max(delay)}
+    above, _ = survival(Delay(delay))
+    chances = chance * above(np.asarray(ms, dtype=np.float64) - extra_ms)
+    return chances if np.ndim(ms) else float(chances)
 
 
 def _chance_of_resends(loss: float, timeout_ms: float, ms: float) -> float:

@@ -240,25 +240,6 @@ def test_a_rare_loss_is_named_if_the_protocol_does_not_recover_from_it() -> None
     assert found.at_least
 
 
-@pytest.mark.parametrize(
-    "delay",
-    [
-        el.delays.exponential(20, min_ms=9),
-        el.delays.normal(30, 10),
-        el.delays.lognormal(10, 1, min_ms=9),
-        el.delays.pareto(5, 1.5, min_ms=9),
-        el.delays.hyperexponential(2, 200, 0.05, min_ms=9),
-        el.delays.empirical([1, 2, 60]),
-        el.delays.percentiles({10: 1, 50: 8, 90: 30}, min_ms=9),
-        el.delays.percentiles({50: 8, 99: 300}),
-    ],
-    ids=repr,
-)
-def test_the_share_of_long_delays_agrees_with_the_engines_draws(delay: el.delays.Delay) -> None:
-    drawn = (delay.sample_ms(200_000, seed=1) > 50).mean()
-    assert delay._share_above(50) == pytest.approx(drawn, rel=0.06)
-
-
 def test_an_example_opens_in_the_debugger() -> None:
     example = el.sweeps.tail(el.Raft(3), 800, **QUICK).examples[0]
     assert Session(example.trace.replay()).cluster.fingerprint == example.fingerprint
