@@ -1,6 +1,8 @@
 # The public names of this package. lazy_loader reads this file, as editors and type checkers do.
 
 from . import formulas as formulas
+from .choice import Setting as Setting
+from .choice import Tradeoff as Tradeoff
 from .estimates import Estimate as Estimate
 from .estimates import above as above
 from .needless import needless_elections as needless_elections

@@ -1,0 +1,245 @@
+"""Chooses the fastest acceptable setting, and explains the choice in words and in a table."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import html
+import math
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
+from electionlab._util.text import aligned, counted, listed, wrapped
+from electionlab.sweeps import plot_text
+from electionlab.sweeps.estimates import Estimate, Statistic, difference
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+    from electionlab.sweeps.result import Sweep
+
+#: Tables and figures do not tell rates below this one apart. It is one election in eight years.
+NEGLIGIBLE = 0.01
+#: The verdicts on a setting without an objection.
+ACCEPTABLE, UNDECIDED, TOO_MANY = "acceptable", "may exceed the limit", "too many elections"
+UNFINISHED = "unfinished failovers"
+
+
+@dataclasses.dataclass(frozen=True)
+class Setting:
+    """One setting of a `Tradeoff`, with its speed and its price.
+
+    Attributes:
+        values: The swept values by name.
+        failover_ms: The chosen statistic of the failover time.
+        needless_per_month: The elections in 30 days that happen although no leader has crashed.
+        split_brain: The share of trials with two leaders at once, or None if it was not measured.
+        objection: What rules the setting out whatever its rate, such as "two leaders", or "".
+        protocol: The protocol with this setting, ready for a `Cluster`.
+    """
+
+    values: dict[str, Any]
+    failover_ms: Estimate
+    needless_per_month: Estimate
+    split_brain: Estimate | None = None
+    objection: str = ""
+    protocol: Any = dataclasses.field(default=None, repr=False)
+
+
+def verdict(setting: Setting, tolerated: float) -> str:
+    """Returns `ACCEPTABLE`, or else the reason why a setting cannot be chosen."""
+    if setting.objection:
+        return setting.objection
+    if setting.failover_ms.at_least or not math.isfinite(setting.failover_ms.value):
+        return UNFINISHED
+    if setting.needless_per_month.high <= tolerated:
+        return ACCEPTABLE
+    return TOO_MANY if setting.needless_per_month.low > tolerated else UNDECIDED
+
+
+def choose(settings: Iterable[Setting], tolerated: float) -> Setting | None:
+    """Returns the fastest acceptable setting, or None. The lower rate breaks a tie."""
+    return min(
+        (one for one in settings if verdict(one, tolerated) == ACCEPTABLE),
+        key=lambda one: (one.failover_ms.value, one.needless_per_month.high),
+        default=None,
+    )
+
+
+def negligible(tolerated: float) -> float:
+    """Returns the power of ten below which rates are not told apart. It is far below the limit."""
+    return min(NEGLIGIBLE, 10.0 ** math.floor(math.log10((tolerated or 1) / 100)))
+
+
+def rate(value: float, floor: float = NEGLIGIBLE) -> str:
+    """Formats a rate with two significant digits, such as "<0.01", "0.35" or "11k"."""
+    if value < floor:
+        return f"<{floor:g}"
+    value = float(f"{value:.2g}")
+    for unit, letter in ((1e6, "M"), (1e3, "k")):
+        if unit <= value < math.inf:
+            return f"{value / unit:g}{letter}"
+    return f"{value:g}"
+
+
+def cell(estimate: Estimate, show: Callable[[float], str]) -> str:
+    """Formats an estimate, such as "12 (9-15)" or "at most 3". An unknown end is a "?"."""
+    if math.isnan(estimate.value):
+        return "unknown"
+    value, low, high = map(show, (estimate.value, estimate.low, estimate.high))
+    if low == high or math.isinf(estimate.value):
+        return value
+    if estimate.at_least and math.isinf(estimate.high):
+        return f"at least {value}" if estimate.value else "unknown"
+    if estimate.at_most or estimate.value == 0:
+        return f"at most {high}" if math.isfinite(estimate.high) else "unknown"
+    low = "?" if math.isinf(estimate.low) else "0" if low == show(0) else low
+    return f"{value} ({low}-{'?' if math.isinf(estimate.high) else high})"
+
+
+def _milliseconds(ms: float) -> str:
+    return f"{ms:,.0f}" if ms >= 100 else f"{ms:.3g}"
+
+
+@explained
+@dataclasses.dataclass(frozen=True, eq=False, repr=False)
+class Tradeoff:
+    """The result of `tradeoff`. ``print`` shows the answer and a table, and `plot` draws them.
+
+    Attributes:
+        settings: One `Setting` for each point of the sweep, in the same order.
+        tolerated_per_month: The number of needless elections in 30 days that is acceptable.
+        measure: The measure of the failover, such as "agreed_ms".
+        statistic: Its statistic, such as "p99".
+        sweep: The trials of the failovers.
+        notes: What the numbers assume, and reasons for care, as sentences.
+    """
+
+    settings: tuple[Setting, ...]
+    tolerated_per_month: float
+    measure: str
+    statistic: Statistic
+    sweep: Sweep
+    notes: tuple[str, ...] = ()
+
+    @property
+    def best(self) -> Setting | None:
+        """The acceptable setting with the fastest failover, or None if none is acceptable.
+
+        A setting is acceptable if it has no objection, its failovers finish, and the upper end of
+        its needless elections is at most `tolerated_per_month`.
+        """
+        return choose(self.settings, self.tolerated_per_month)
+
+    def label(self, setting: Setting) -> str:
+        """Names one of the `settings` in words, such as "election timeout 150-300 ms"."""
+        if setting not in self.settings:
+            raise ValueError(f"setting={setting!r}: must be one of this result's settings")
+        names = plot_text.point_names(self.sweep)
+        return names[self.settings.index(setting)] or "the given setting"
+
+    def _with_verdict(self, wanted: str) -> list[Setting]:
+        """Returns the settings that have a verdict, with the fastest first."""
+        found = (s for s in self.settings if verdict(s, self.tolerated_per_month) == wanted)
+        return sorted(found, key=lambda one: one.failover_ms.value)
+
+    def _verdicts(self) -> list[str]:
+        best, limit = self.best, self.tolerated_per_month
+        return ["best" if one is best else verdict(one, limit) for one in self.settings]
+
+    def _rate_text(self, setting: Setting) -> str:
+        show = functools.partial(rate, floor=negligible(self.tolerated_per_month))
+        return cell(setting.needless_per_month, show) if setting.needless_per_month.high else "0"
+
+    def _named(self, settings: list[Setting]) -> str:
+        more = [f"and {len(settings) - 3} more"] if len(settings) > 3 else []
+        return "; ".join([*map(self.label, settings[:3]), *more])
+
+    def _answer(self) -> str:
+        goal = f"{counted(self.tolerated_per_month, 'needless election')} a month"
+        if best := self.best:
+            what, unit = plot_text.statistic_of(self.measure, self.statistic)
+            return (
+                f"The fastest acceptable setting is {self.label(best)}. Its {what} is "
+                f"{best.failover_ms.text(unit)}, and it stays within {goal}."
+            )
+        undecided = self._with_verdict(UNDECIDED)
+        if not (rest := undecided or self._with_verdict(TOO_MANY)):
+            return (
+                f"No setting is acceptable, because of {listed(dict.fromkeys(self._verdicts()))}."
+            )
+        closest = min(rest, key=lambda one: one.needless_per_month.high)
+        return (
+            f"No setting is {'shown to be ' if undecided else ''}acceptable. The limit is {goal}, "
+            f"and the rate of the closest, {self.label(closest)}, is {self._rate_text(closest)}."
+        )
+
+    def _remarks(self) -> list[str]:
+        """Says what the choice leaves open, and what it rests on."""
+        found = []
+        if best := self.best:
+            time = best.failover_ms
+            faster = [s for s in self._with_verdict(UNDECIDED) if s.failover_ms.value < time.value]
+            if faster:
+                found.append(
+                    f"Faster, but not shown to be within the limit: {self._named(faster)}."
+                )
+            others = (one for one in self._with_verdict(ACCEPTABLE) if one is not best)
+            if close := [one for one in others if not difference(one.failover_ms, time).low > 0]:
+                found.append(f"Acceptable, and as fast within noise: {self._named(close)}.")
+        setup = f"{plot_text.caption(self.sweep)}. Parentheses hold 95% confidence intervals."
+        return [*found, setup, *self.notes]
+
+    def _rows(self) -> list[tuple[str, ...]]:
+        """Returns the table's cells, with the heading first."""
+        columns = [[name, *cells] for name, cells in plot_text.value_columns(self.sweep).items()]
+        failover = plot_text.with_unit(*plot_text.statistic_of(self.measure, self.statistic))
+        columns.append([failover, *(cell(s.failover_ms, _milliseconds) for s in self.settings)])
+        columns.append(["needless a month", *map(self._rate_text, self.settings)])
+        shares = [one.split_brain for one in self.settings]
+        if any(share and share.value > 0 for share in shares):
+            cells = (f"{100 * s.value:.3g} %" if s and s.trials else "unknown" for s in shares)
+            columns.append(["two leaders", *cells])
+        return list(zip(*columns, ["verdict", *self._verdicts()], strict=True))
+
+    def __repr__(self) -> str:
+        marks = ["   ", *("-> " if one is self.best else "   " for one in self.settings)]
+        table = map(str.__add__, marks, aligned(self._rows()).splitlines())
+        remarks = (line for text in self._remarks() for line in wrapped(text, indent="  "))
+        return "\n".join([*wrapped(self._answer()), "", *table, "", *remarks])
+
+    def _repr_html_(self) -> str:
+        heading, *rows = ([html.escape(text) for text in row] for row in self._rows())
+        table = f"<thead><tr><th>{'</th><th>'.join(heading)}</th></tr></thead>"
+        for setting, row in zip(self.settings, rows, strict=True):
+            look = ' style="font-weight: bold"' if setting is self.best else ""
+            table += f"<tr{look}><td>{'</td><td>'.join(row)}</td></tr>"
+        remarks = "<br>".join(map(html.escape, self._remarks()))
+        return f"<p><b>{html.escape(self._answer())}</b></p><table>{table}</table><p>{remarks}</p>"
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns a DataFrame with one row per setting.
+
+        The columns are the swept parameters, ``failover_ms``, ``needless_per_month``,
+        ``split_brain`` and ``verdict``. Each estimate has columns with ``_low`` and ``_high`` for
+        its interval. ``failover_at_least`` and ``needless_at_most`` mark values that are bounds.
+        """
+        require("pandas")
+        import pandas as pd
+
+        records = []
+        for one, said in zip(self.settings, self._verdicts(), strict=True):
+            record = dict(one.values)
+            for name, unit, found in (
+                ("failover", "_ms", one.failover_ms),
+                ("needless", "_per_month", one.needless_per_month),
+                ("split_brain", "", one.split_brain),
+            ):
+                ends = (found.value, found.low, found.high) if found else (math.nan,) * 3
+                record |= zip((name + e + unit for e in ("", "_low", "_high")), ends, strict=True)
+            record["failover_at_least"] = one.failover_ms.at_least
+            record["needless_at_most"] = one.needless_per_month.at_most
+            records.append({**record, "verdict": said})
+        return pd.DataFrame(records)
