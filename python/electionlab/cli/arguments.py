@@ -16,12 +16,11 @@ import typer
 
 from electionlab import actions
 from electionlab._util.labels import NodesArgument
-from electionlab._util.validation import no_such
 from electionlab.actions import Action
 from electionlab.delays import DelayLike, percentiles
 from electionlab.model.network import Link, Network
-from electionlab.protocols.catalog import PROTOCOLS, Protocol, class_named, make_protocol
-from electionlab.protocols.presets import presets
+from electionlab.protocols.catalog import Protocol
+from electionlab.protocols.presets import named_protocol
 
 _MS_PER_UNIT = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
 _BYTES_PER_UNIT = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
@@ -177,15 +176,6 @@ def nodes_of(text: str) -> int | list[int | str]:
     if isinstance(labels[0], str):
         raise ValueError(f"--nodes {text!r}: must be a number, or labels such as alice,bob,carol")
     return labels[0]
-
-
-def named_protocol(name: Any, nodes: NodesArgument, options: dict[str, Any]) -> Protocol:
-    """Builds the protocol with this name, or else the preset, whose options ``options`` change."""
-    if isinstance(name, str) and name in presets and name not in PROTOCOLS:
-        name, options = presets[name].protocol, {**presets[name].options, **options}
-    if not isinstance(name, str) or class_named(name) is None:
-        raise no_such("protocol", name, [*PROTOCOLS, *presets])
-    return make_protocol(name, nodes, options)
 
 
 def protocol_of(name: str, nodes: NodesArgument, options: Sequence[str]) -> Protocol:

@@ -11,7 +11,7 @@ from typing import Any
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named, no_such, real_number, truth
 from electionlab.model.timeout_policy import check_replacement
-from electionlab.protocols.catalog import PROTOCOLS, Protocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, class_named, make_protocol
 
 _WITH_LOG = {"raft": "raft_log", "zab": "zab"}
 
@@ -192,14 +192,34 @@ class _Presets(Named[Preset]):
         return entry.system
 
     def __missing__(self, name: Any) -> Preset:
-        text = name.lower() if isinstance(name, str) else ""
-        for key, preset in self.items():
-            if text in re.findall(r"\w+", preset.system.lower()):
-                raise ValueError(
-                    f"preset={name!r}: did you mean {key!r}, {preset.system}? Must be one of "
-                    f"{', '.join(self)}"
-                )
-        return super().__missing__(name)
+        raise _unknown_name("preset", name, list(self))
+
+
+def _unknown_name(kind: str, name: Any, known: list[str]) -> ValueError:
+    """Builds the error for an unknown name. A product's preset beats a name that looks alike."""
+    text = name.lower() if isinstance(name, str) else ""
+    for key, preset in presets.items():
+        is_product = text in re.findall(r"\w+", preset.system.lower())
+        if is_product and (text == key or text not in known):
+            return ValueError(
+                f"{kind}={name!r}: did you mean {key!r}, {preset.system}? Must be one of "
+                f"{', '.join(known)}"
+            )
+    return no_such(kind, name, known)
+
+
+def preset_named(name: Any) -> Preset | None:
+    """Returns the preset with this name, unless a protocol has the name too."""
+    return presets.get(name) if isinstance(name, str) and name not in PROTOCOLS else None
+
+
+def named_protocol(name: Any, nodes: Any, options: dict[str, Any] | None = None) -> Protocol:
+    """Builds the protocol with this name, or else the preset, whose options ``options`` change."""
+    if preset := preset_named(name):
+        return preset.make(nodes).replace(**options or {})
+    if not isinstance(name, str) or class_named(name) is None:
+        raise _unknown_name("protocol", name, [*PROTOCOLS, *presets])
+    return make_protocol(name, nodes, options)
 
 
 #: Defaults of known systems by name.

@@ -1,8 +1,6 @@
-"""Formulas that predict election times and message counts, to compare with sweep results.
+"""Formulas that predict split votes and failure detection, to compare with sweep results.
 
 >>> from electionlab.sweeps import formulas
->>> formulas.first_timeout_ms(4, (150, 300))
-180.0
 >>> round(formulas.split_vote_probability(5, 4, 0.1), 4)
 0.0523
 """
@@ -24,32 +22,11 @@ from electionlab import _core
 from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.validation import is_real, milliseconds, real_number, truth, whole_number
+from electionlab._util.validation import milliseconds, real_number, truth, whole_number
 from electionlab.delays import Delay, DelayLike
 from electionlab.model.network import plain
-from electionlab.protocols.catalog import class_named
 
 Array = npt.NDArray[np.float64]
-
-
-def first_timeout_ms(waiting: int, election_timeout_ms: tuple[float, float]) -> float:
-    """The expected value of the earliest of several independent, uniformly random timeouts.
-
-    Args:
-        waiting: The number of timeouts, at least 1.
-        election_timeout_ms: The range that each is drawn from.
-
-    Returns:
-        low + (high - low) / (waiting + 1).
-
-    Raises:
-        ValueError: A number is out of range.
-
-    Source: Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9.
-    """
-    waiting = whole_number("waiting", waiting, 1)
-    low, high = _read_time_range("election_timeout_ms", election_timeout_ms)
-    return low + (high - low) / (waiting + 1)
 
 
 def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
@@ -81,26 +58,6 @@ def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
     latency = real_number("latency", latency, at_least=0)
     at_least = waiting - nodes // 2
     return float(stats.binom.sf(at_least - 1, waiting, min(latency, 1.0)))
-
-
-def chang_roberts_messages(nodes: int) -> float:
-    """The mean number of messages in a Chang-Roberts election that every node initiates.
-
-    The mean is taken over all orders of the nodes on the ring.
-
-    Args:
-        nodes: The number of members, at least 1.
-
-    Returns:
-        n H_n election messages, plus n messages that announce the winner.
-
-    Raises:
-        ValueError: The number is out of range.
-
-    Source: Chang and Roberts, Communications of the ACM 22(5), 1979.
-    """
-    nodes = whole_number("nodes", nodes, 1)
-    return nodes * math.fsum(1 / k for k in range(1, nodes + 1)) + nodes
 
 
 def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
@@ -350,181 +307,10 @@ def nfd_s_quality(
     )
 
 
-def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> float:
-    """The phi accrual detector's timeout: the silence after which phi reaches ``threshold``.
-
-    The gaps between heartbeats are assumed to be normally distributed.
-
-    Args:
-        mean_ms: Mean gap.
-        deviation_ms: Standard deviation of the gaps.
-        threshold: The threshold for phi. Must be above 0.
-
-    Returns:
-        The x for which P(gap > x) is 10 to the power of -threshold.
-
-    Source: Hayashibara, Defago, Yared and Katayama, SRDS 2004, section 4.
-    """
-    require("scipy")
-    from scipy import stats
-
-    mean_ms = milliseconds("mean_ms", mean_ms)
-    deviation_ms = milliseconds("deviation_ms", deviation_ms)
-    threshold = real_number("threshold", threshold, above=0)
-    return float(mean_ms + deviation_ms * stats.norm.isf(10.0**-threshold))
-
-
-def _read_time_range(name: str, value: Any) -> tuple[float, float]:
-    ends = tuple(value) if isinstance(value, (tuple, list)) else (value, value)
-    if len(ends) != 2 or milliseconds(name, ends[0]) > milliseconds(name, ends[1]):
-        raise ValueError(f"{name}={value!r}: must be a time in ms, or a range such as (150, 300)")
-    return float(ends[0]), float(ends[1])
-
-
-# --- for a point of a sweep -----------------------------------------------------------------------
-
-
-class Setting:
-    """Gives formulas access to the protocol, network and fault settings of one sweep point.
-
-    Args:
-        definition: The definition of one of `electionlab.sweeps.Sweep.points`.
-    """
-
-    def __init__(self, definition: Mapping[str, Any]) -> None:
-        self.protocol: str = definition["protocol"]
-        self.nodes: int = definition["nodes"]
-        self.definition = definition
-        cls = None if "class" in definition else class_named(self.protocol)
-        #: The protocol's entry in the catalogue. A protocol that is written in Python has none.
-        self.about: Mapping[str, Any] = cls.about if cls else {}
-
-    def option(self, name: str) -> Any:
-        """The value of a protocol option, or its default if it was not given."""
-        defaults = {o["name"]: o["default"] for o in self.about.get("options", ())}
-        return self.definition["options"].get(name, defaults.get(name))
-
-    @property
-    def timeout_range_ms(self) -> Any:
-        """The uniform range of a follower's election timeout, or None if it has no such range."""
-        timeout = self.option("election_timeout_ms")
-        is_other = isinstance(timeout, dict) or "policy" in self.definition
-        return None if is_other else timeout
-
-    @property
-    def has_equal_voters(self) -> bool:
-        """Whether every node votes and runs for election alike, and a majority is a quorum."""
-        unequal = any(map(self.option, ("non_voters", "witnesses", "priorities")))
-        everybody = len(self.option("voters") or ()) in (0, self.nodes)
-        return everybody and not unequal and self.option("quorum") in (None, "majority")
-
-    @property
-    def delay_ms(self) -> float:
-        """The network's one-way delay in ms, or NaN if delays vary or messages can be lost."""
-        network: Mapping[str, Any] = self.definition["config"]["network"]
-        delay: Any = network.get("one_way_delay_ms", 0)
-        plain_pair = isinstance(delay, (list, tuple)) and delay[0] == delay[1]
-        spread = network.get("links") or network.get("loss_probability")
-        if spread or not (is_real(delay) or plain_pair):
-            return math.nan
-        return float(delay[0] if isinstance(delay, (list, tuple)) else delay)
-
-    @property
-    def lost_at_ms(self) -> float:
-        """The mean time of the initial leader's crash, or NaN if no such crash is scheduled."""
-        moments = self.definition["experiment"].get("moments", [])
-        crash = len(moments) == 1 and moments[0]["action"].get("action") == "crash"
-        if not crash or not self.definition["config"].get("initial_leader"):
-            return math.nan
-        low, high = _read_time_range("at_ms", moments[0]["at_ms"])
-        return (low + high) / 2
-
-    @property
-    def since_heartbeat_ms(self) -> float:
-        """The mean time from the leader's last heartbeat to its crash."""
-        interval = float(self.option("heartbeat_interval_ms") or math.nan)
-        moments = self.definition["experiment"].get("moments", [])
-        if math.isnan(self.lost_at_ms) or math.isnan(interval):
-            return math.nan
-        low, high = _read_time_range("at_ms", moments[0]["at_ms"])
-        whole = math.floor(low / interval)
-        return self.lost_at_ms - whole * interval if high <= (whole + 1) * interval else math.nan
-
-
-def _first_timeout(point: Setting) -> float:
-    """The mean time from the leader's crash until the first follower's election timer expires.
-
-    Heartbeats arrive after the one-way delay, which must be constant.
-    """
-    timeout = point.timeout_range_ms
-    if timeout is None or point.nodes < 2 or not point.has_equal_voters:
-        return math.nan
-    return first_timeout_ms(point.nodes - 1, timeout) + point.delay_ms - point.since_heartbeat_ms
-
-
-def _split_vote(point: Setting) -> float:
-    """The probability of a split vote in the first term after a crash, with constant delays."""
-    timeout = point.timeout_range_ms
-    if timeout is None or point.nodes < 3 or math.isnan(point.lost_at_ms):
-        return math.nan
-    low, high = _read_time_range("election_timeout_ms", timeout)
-    if high == low or math.isnan(point.delay_ms) or not point.has_equal_voters:
-        return math.nan
-    return split_vote_probability(point.nodes, point.nodes - 1, point.delay_ms / (high - low))
-
-
-def _chang_roberts(point: Setting) -> float:
-    """The mean number of messages in a Chang-Roberts election, or NaN for other protocols."""
-    applies = point.about.get("family") == "chang_roberts"
-    return chang_roberts_messages(point.nodes) if applies else math.nan
-
-
-def _nfd_s(point: Setting) -> float:
-    """The mean time until the failure detector NFD-S suspects a crashed leader.
-
-    The detector's deadline is one interval plus the freshness shift after the last heartbeat was
-    sent. Part of that time has already passed at the crash.
-    """
-    if point.option("detector") != "nfd_s":
-        return math.nan
-    interval, shift = point.option("heartbeat_interval_ms"), point.option("freshness_shift_ms")
-    return float(shift + interval - point.since_heartbeat_ms)
-
-
-def _phi(point: Setting) -> float:
-    """The mean time until the phi accrual detector suspects a crashed leader.
-
-    Delays are assumed to be constant, so all gaps between heartbeats are equal.
-    """
-    if point.option("detector") != "phi" or point.option("phi_acceptable_pause_ms"):
-        return math.nan
-    silence = phi_timeout_ms(
-        mean_ms=point.option("heartbeat_interval_ms"),
-        deviation_ms=point.option("phi_min_deviation_ms"),
-        threshold=point.option("phi_threshold"),
-    )
-    return silence + point.delay_ms - point.since_heartbeat_ms
-
-
-#: The formulas that `electionlab.sweeps.Sweep.plot_lines` can draw, by name. Each formula predicts
-#: a measure from a point's settings, or returns NaN if it does not apply. docs/reference/sweeps.md
-#: says which measure each formula predicts.
-FORMULAS: dict[str, Callable[[Setting], float]] = {
-    "first_timeout": _first_timeout,
-    "split_vote": _split_vote,
-    "chang_roberts": _chang_roberts,
-    "nfd_s": _nfd_s,
-    "phi": _phi,
-}
 __all__: Sequence[str] = [
-    "FORMULAS",
     "NfdQuality",
-    "Setting",
-    "chang_roberts_messages",
-    "first_timeout_ms",
     "nfd_s_quality",
     "phi",
-    "phi_timeout_ms",
     "split_vote_probability",
     "swim_detection_periods",
 ]

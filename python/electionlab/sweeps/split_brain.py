@@ -56,6 +56,16 @@ def worse_than_safest(found: Sequence[Estimate]) -> list[bool]:
     return [one.value > safest.value and _fisher_p(one, safest) < level for one in found]
 
 
+def notable(found: Sequence[Estimate]) -> list[float]:
+    """Returns each of the `shares` that a plain sweep points out, and 0 for the others.
+
+    A share is notable if it is `worse_than_safest`. It is also notable if it is clearly above 1 %,
+    because even the safest of the swept points may often have two leaders.
+    """
+    pairs = zip(found, worse_than_safest(found), strict=True)
+    return [one.value if is_worse or one.low > 0.01 else 0.0 for one, is_worse in pairs]
+
+
 def _fisher_p(higher: Estimate, lower: Estimate) -> float:
     """The one-sided p-value of Fisher's test. It is computed here, as a browser may lack SciPy."""
     n, m = higher.trials, lower.trials

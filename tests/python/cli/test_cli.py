@@ -334,7 +334,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("sweep a.toml --out a.parquet --x nodes", "--x: does not apply to a sweep without --plot"),
         ("sweep a.parquet --trials 5", "--trials: does not apply to saved results"),
         ("sweep a.parquet --plot a.png --x nodes --survival", "--survival: does not apply to a"),
-        ("sweep a.parquet --plot a.png --statistic mean", "--statistic: does not apply to a plot"),
+        ("sweep a.parquet --json --statistic mean", "--statistic: does not apply to a sweep"),
         ("demo --trials 0", "trials=0"),
         ("demo --seed -1", "seed=-1"),
     ],

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import itertools
-import math
 from typing import Any
 
 import pytest
 
 import electionlab as el
 from electionlab.studies.comparison.faults import FAULTS, FaultContext
-from electionlab.sweeps.formulas import FORMULAS, Setting
 from electionlab.sweeps.points import Base, make_points
 from electionlab.sweeps.replay import start_trial
 from tests.python.model.python_protocols import PythonRaft
@@ -258,18 +256,6 @@ def test_a_sweep_replaces_only_the_default_leader() -> None:
     assert el.sweep(protocol, trials=5).column("measured").all()
     with pytest.raises(ValueError, match="leader=1"):
         el.sweep(protocol, experiment=el.experiments.leader_crash(leader=1), trials=5)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("formula", ["first_timeout", "split_vote"])
-def test_formulas_for_equal_voters_predict_nothing_for_others(formula: str) -> None:
-    def predicted(protocol: Any) -> float:
-        sweep = el.sweep(protocol, network=el.Network(one_way_delay_ms=5), trials=1)
-        return FORMULAS[formula](Setting(sweep.points[0].definition))
-
-    assert predicted(el.Raft(5)) > 0
-    assert math.isnan(predicted(el.Raft(5, non_voters=[4, 5])))
-    assert math.isnan(predicted(el.RaftLog(5, voters=[1, 2, 3])))
 
 
 # --- targets and faults ---------------------------------------------------------------------------

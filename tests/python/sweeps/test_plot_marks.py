@@ -437,7 +437,7 @@ def test_the_title_of_a_curve_names_only_a_clear_minimum(
 
 
 @pytest.mark.parametrize(
-    ("medians", "measure", "best", "expected"),
+    ("medians", "measure", "mark", "expected"),
     [
         ([900, 200, LATE], "agreed_ms", "auto", [1]),
         ([900, 200, LATE], "agreed_ms", "highest", []),
@@ -446,19 +446,21 @@ def test_the_title_of_a_curve_names_only_a_clear_minimum(
         ([900, 200, 400], "throughput", "highest", [0]),
     ],
 )
-def test_the_best_estimate_is_marked(medians: Any, measure: str, best: Any, expected: Any) -> None:
+def test_the_extreme_estimate_is_marked(
+    medians: Any, measure: str, mark: Any, expected: Any
+) -> None:
     result = made(dict(enumerate(map(around, medians))), measure)
-    ax = result.plot_lines("x", measure, best=best, ax=axes())
-    assert [star.get_xdata()[0] for star in marked(ax, "best")] == expected
-    ax = result.plot_heatmap("x", "y", measure, best=best, ax=axes())
-    assert [frame.get_x() + 0.5 for frame in marked(ax, "best")] == expected
+    ax = result.plot_lines("x", measure, mark=mark, ax=axes())
+    assert [star.get_xdata()[0] for star in marked(ax, "extreme")] == expected
+    ax = result.plot_heatmap("x", "y", measure, mark=mark, ax=axes())
+    assert [frame.get_x() + 0.5 for frame in marked(ax, "extreme")] == expected
 
 
-def test_a_low_lower_bound_is_not_the_best_but_may_be_better() -> None:
+def test_a_low_lower_bound_is_not_the_lowest_but_may_be_lower() -> None:
     result = made({0: [LATE] * 50, 1: around(2 * HORIZON), 2: around(3 * HORIZON)})
     ax = result.plot_heatmap("x", "y", "agreed_ms", ax=axes())
-    assert marked(ax, "best")[0].get_x() == 0.5
-    assert "1 other" in marked(ax, "note")[0].get_text()
+    assert marked(ax, "extreme")[0].get_x() == 0.5
+    assert [frame.get_center()[0] for frame in marked(ax, "rival")] == pytest.approx([0])
 
 
 @pytest.mark.parametrize("worst", [1900, 50_000])

@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+from matplotlib.figure import Figure
 from scipy import stats
 
 import electionlab as el
@@ -51,3 +52,31 @@ def test_every_result_knows_its_shares(measures: Any, tmp_path: Path) -> None:
     result = Sweep.read_parquet(tmp_path / "r.parquet")
     assert [one.value for one in split_brain.shares(result)] == [1, 0]
     assert split_brain.shares(result, [[0, 1]])[0].value == 0.5
+
+
+@pytest.mark.parametrize("timeouts", [(5, 50), (4, 5), (40, 50)])
+def test_tables_show_two_leaders_if_any_trial_had_them(timeouts: tuple[int, int]) -> None:
+    result, is_seen = bully(*timeouts, measures=["agreed_ms"]), timeouts[0] < 10
+    assert ("two leaders" in str(result)) == is_seen
+    assert ("split_brain_share" in result._repr_html_()) == is_seen
+    expected = [ms < 10 for ms in timeouts] if is_seen else []
+    assert list(result.to_frame().get("split_brain_share", [])) == expected
+
+
+@pytest.mark.parametrize(("timeouts", "red", "stars"), [((5, 50, 90), 1, [50]), ((2, 5), 2, [])])
+def test_a_point_with_two_leaders_is_marked_and_gets_no_star(
+    timeouts: Any, red: int, stars: list[int]
+) -> None:
+    def marks(ax: Any, gid: str) -> list[Any]:
+        return [artist for artist in ax.get_children() if artist.get_gid() == gid]
+
+    result = bully(*timeouts, measures=["agreed_ms"])
+    lines, cells, curves = Figure().subplots(3)
+    result.plot_lines("answer_timeout_ms", ax=lines)
+    assert len(marks(lines, "two-leaders")) == red
+    assert [star.get_xdata()[0] for star in marks(lines, "extreme")] == stars
+    result.plot_heatmap("answer_timeout_ms", "nodes", ax=cells)
+    assert len(marks(cells, "two-leaders")[0].get_xdata()) == red
+    assert [timeouts[round(frame.get_x() + 0.5)] for frame in marks(cells, "extreme")] == stars
+    result.plot_ecdf(ax=curves)
+    assert sum("two leaders" in text.get_text() for text in curves.get_legend().texts) == red
