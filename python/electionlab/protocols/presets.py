@@ -213,10 +213,16 @@ def preset_named(name: Any) -> Preset | None:
     return presets.get(name) if isinstance(name, str) and name not in PROTOCOLS else None
 
 
-def named_protocol(name: Any, nodes: Any, options: dict[str, Any] | None = None) -> Protocol:
-    """Builds the protocol with this name, or else the preset, whose options ``options`` change."""
+def named_protocol(
+    name: Any, nodes: Any, options: dict[str, Any] | None = None, **settings: Any
+) -> Protocol:
+    """Builds the protocol with this name, or else the preset with its ``settings``."""
     if preset := preset_named(name):
-        return preset.make(nodes).replace(**options or {})
+        made = preset.from_settings(nodes, **settings) if settings else preset.make(nodes)
+        # These are arguments of `replace` itself, so it would not report them as unknown options.
+        for key in {"self", "nodes"}.intersection(options or ()):
+            raise no_such("options", key, made.options)
+        return made.replace(**options or {})
     if not isinstance(name, str) or class_named(name) is None:
         raise _unknown_name("protocol", name, [*PROTOCOLS, *presets])
     return make_protocol(name, nodes, options)
