@@ -29,7 +29,7 @@ def test_the_p_value_is_that_of_scipy() -> None:
     rng = np.random.default_rng(1)
     for n, m in rng.integers(1, 3000, (40, 2)):
         a, b = rng.binomial([n, m], rng.random() ** 3 * np.array([1, 0.8]))
-        expected = stats.fisher_exact([[a, n - a], [b, m - b]], "greater").pvalue
+        expected = stats.fisher_exact(np.array([[a, n - a], [b, m - b]]), "greater").pvalue
         assert split_brain._fisher_p(share(a, n), share(b, m)) == pytest.approx(expected, 1e-6, 0)
 
 
@@ -58,7 +58,7 @@ def test_every_result_knows_its_shares(measures: Any, tmp_path: Path) -> None:
 def test_tables_show_two_leaders_if_any_trial_had_them(timeouts: tuple[int, int]) -> None:
     result, is_seen = bully(*timeouts, measures=["agreed_ms"]), timeouts[0] < 10
     assert ("two leaders" in str(result)) == is_seen
-    assert ("split_brain_share" in result._repr_html_()) == is_seen
+    assert ("split_brain_share" in str(result._repr_html_())) == is_seen
     expected = [ms < 10 for ms in timeouts] if is_seen else []
     assert list(result.to_frame().get("split_brain_share", [])) == expected
 
