@@ -66,7 +66,7 @@ def interrupts() -> None:
 
     def sweep(nodes: int) -> object:
         crash = el.experiments.leader_crash()
-        return el.sweep(el.Raft(nodes), experiment=crash, trials=50_000_000, progress=False)
+        return el.sweep(el.Raft(nodes), experiment=crash, trials=5_000_000, progress=False)
 
     def replay(nodes: int, actions: list[Any]) -> object:
         recipe = el.Cluster(el.Raft(3), seed=1)._recipe()

@@ -7,6 +7,7 @@ broke a reader are kept in `found` as READER-WORD, and the normal tests replay t
 from __future__ import annotations
 
 import atexit
+import contextlib
 import hashlib
 import json
 import os
@@ -227,9 +228,8 @@ def _read_journal(data: bytes) -> bool:
         records += record + hashlib.blake2b(record, digest_size=16).digest()
     path = _file("sweep.journal", records)
     try:
-        opened = journal.Journal(path, _IDENTITY, resume=True)
-        opened.chunks()
-        opened.close()
+        with contextlib.closing(journal.Journal(path, _IDENTITY, resume=True)) as opened:
+            list(opened.chunks())
         return True
     except ValueError as error:
         return _refused(error)

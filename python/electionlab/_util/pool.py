@@ -106,6 +106,10 @@ class Pool(Generic[Tag]):
     def stop(self) -> None:
         """Sets `stopping`, and cancels the jobs that have not started."""
         self.stopping.set()
+        if self.is_dask:
+            # This cancels all of this pool's jobs with one request, and leaves the client open.
+            self._executor.shutdown(wait=False)
+            self._in_flight.clear()
         for future in list(self._in_flight):
             if future.cancel():
                 del self._in_flight[future]

@@ -9,7 +9,13 @@ import typer
 
 from electionlab._util.validation import UsageWarning
 from electionlab.cli.options import AsJson, CsvFile, PlotFile, Quiet, Seed, Threads, options_from
-from electionlab.cli.output import check_output_files, print_json, save_plot, write_table
+from electionlab.cli.output import (
+    check_output_files,
+    print_json,
+    save_plot,
+    until_ctrl_c,
+    write_table,
+)
 from electionlab.studies.comparison import run as comparison
 from electionlab.studies.comparison.settings import NODES
 
@@ -51,7 +57,9 @@ def compare(
     settings |= {"seed": seed, "threads": threads, "progress": False if quiet else None}
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", UsageWarning)  # the output begins with the differences
-        result = comparison.compare(protocols or None, nodes=nodes, **settings)
+        result, interrupted = until_ctrl_c(
+            comparison.compare, protocols or None, nodes=nodes, **settings
+        )
     write_table(csv, result.to_frame)
     if plot is not None:
         save_plot(lambda: result.plot()[0], plot)
@@ -60,3 +68,6 @@ def compare(
         print_json({"differences": result.differences, "seed": seed, "figures": figures})
     else:
         typer.echo(str(result))
+    if interrupted:
+        typer.echo("interrupted: showing only the finished protocols", err=True)
+        raise typer.Exit(130)

@@ -58,16 +58,23 @@ def soak(
             for failure in result.failures:
                 echo(failure.scenario)
 
-    soak_configurations(
-        protocols or (),
-        each=report,
-        seed=seed,
-        threads=threads,
-        save=save,
-        progress=False if quiet else None,
-        **settings,
-    )
+    interrupted = False
+    try:
+        soak_configurations(
+            protocols or (),
+            each=report,
+            seed=seed,
+            threads=threads,
+            save=save,
+            progress=False if quiet else None,
+            **settings,
+        )
+    except KeyboardInterrupt:
+        interrupted = True
+        echo("interrupted: showing only the finished runs", err=True)
     if as_json:
         lines = [{"protocol": line, **result.figures} for line, result in found.items()]
         print_json({"seed": seed, "protocols": lines})
-    raise typer.Exit(1 if any(result.broken for result in found.values()) else 0)
+    raise typer.Exit(
+        1 if any(result.broken for result in found.values()) else 130 if interrupted else 0
+    )

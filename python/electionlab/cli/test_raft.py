@@ -13,7 +13,13 @@ import typer
 
 from electionlab.cli.arguments import byte_count, duration_ms
 from electionlab.cli.options import AsJson, Quiet, Seed
-from electionlab.cli.output import check_output_files, print_json, print_lines, write_file
+from electionlab.cli.output import (
+    check_output_files,
+    print_json,
+    print_lines,
+    until_ctrl_c,
+    write_file,
+)
 
 
 def test_raft(
@@ -89,7 +95,8 @@ def test_raft(
             _write_skeleton(skeleton)
             return
         program = program or [str(EXAMPLE)]
-        result = run.test_raft(
+        result, interrupted = until_ctrl_c(
+            run.test_raft,
             program if len(program) > 1 else program[0],
             seed=seed,
             runs=runs,
@@ -117,7 +124,7 @@ def test_raft(
             print_lines(f"error: {error}", err=True)
     if as_json:
         print_json(result.to_dict() | {"html": page})
-    raise typer.Exit(result.exit_code)
+    raise typer.Exit(130 if interrupted and not result.findings else result.exit_code)
 
 
 def _write_skeleton(path: Path) -> None:

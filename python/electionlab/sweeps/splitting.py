@@ -19,7 +19,7 @@ from electionlab import _core
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.progress import CountCallback, count_progress
+from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c
 from electionlab._util.validation import (
     no_such,
     real_number,
@@ -217,6 +217,8 @@ def tail(
     Raises:
         ValueError: An argument is invalid, almost no trial can be measured, or a sample of plain
             trials shows that the fault is a blip or removes the leader only later.
+        KeyboardInterrupt: Ctrl-C was pressed. After the first 16 repetitions, `partial_result`
+            then has the estimate so far, as a lower bound.
     """
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(5)")
@@ -245,55 +247,66 @@ def tail(
     assert work is not None
     if given is not None:
         _check_against_sweep(given, base, point, measure, above_ms)
-    with (
-        count_progress(progress, "repetition") as on_progress,
-        _splitter(point, work.config, particles, threads) as run,
-    ):
-        (pilot,) = run([above_ms], range(1), lambda _: on_progress(0, _MIN_REPETITIONS))
-        done: list[_Repetition] = []
-        while (wanted := min(most, _repetitions_needed(done, particles, relative_error))) > len(
-            done
-        ):
-            done += run(
-                pilot["levels_ms"],
-                range(len(done) + 1, wanted + 1),
-                lambda finished: on_progress(len(done) + finished, wanted),  # noqa: B023
-            )
-    warn_if_changed()
-    shares = _shares_by_level(done, particles)
-    curve = {
-        level_ms: _estimate_level(shares[:, k], particles, is_plain=k == 0)
-        for k, level_ms in enumerate(pilot["levels_ms"])
-    }
-    error = _relative_error(shares[:, -1])
+    done: list[_Repetition] = []
 
     def estimate_with(config: Mapping[str, Any]) -> float:
         with _splitter(point, config, particles, threads) as run:
             again = run(pilot["levels_ms"], range(1, len(done) + 1), lambda _: None)
         return float(_shares_by_level(again, particles)[:, -1].mean())
 
-    # With one level, all runs are plain trials, whose interval allows for every cause.
-    is_split = len(curve) > 1 and shares[:, -1].any()
-    missed = missed_causes(work, curve, estimate_with) if is_split else []
-    if missed or (is_split and error > max(relative_error, _MAX_TRUSTED_ERROR)):
-        curve = {level_ms: _widened(one, at_least=bool(missed)) for level_ms, one in curve.items()}
-    last = dataclasses.asdict(curve[max(curve)])
-    last["warning"] = _reliability_warning(curve, done, error, relative_error, missed)
-    if last["warning"]:
-        warn_direct_caller(last["warning"])
-    lineages = [(r["example_trial"], r["example_seeds"]) for r in done if r["survivors"][-1]]
-    return Tail(
-        **last,
-        above_ms=above_ms,
-        measure=measure,
-        experiment=repr(experiment),
-        curve=curve,
-        relative_error=error,
-        repetitions=len(done),
-        _point=point,
-        event_count=sum(r["events"] for r in (pilot, *done)),
-        _lineages=lineages[:_MAX_EXAMPLES],
-    )
+    def result(*, interrupted: bool) -> Tail:
+        shares = _shares_by_level(done, particles)
+        curve = {
+            level_ms: _estimate_level(shares[:, k], particles, is_plain=k == 0)
+            for k, level_ms in enumerate(pilot["levels_ms"])
+        }
+        error = _relative_error(shares[:, -1])
+
+        # With one level, all runs are plain trials, whose interval allows for every cause.
+        is_split = len(curve) > 1 and shares[:, -1].any()
+        missed = missed_causes(work, curve, estimate_with) if is_split and not interrupted else []
+        is_bound = bool(missed or (is_split and interrupted))
+        if is_bound or (is_split and error > max(relative_error, _MAX_TRUSTED_ERROR)):
+            curve = {level_ms: _widened(one, at_least=is_bound) for level_ms, one in curve.items()}
+        last = dataclasses.asdict(curve[max(curve)])
+        last["warning"] = _reliability_warning(curve, done, error, relative_error, missed)
+        if interrupted:
+            last["warning"] = (
+                f"interrupted after {len(done)} repetitions, before the search for rare causes "
+                "that splitting misses"
+            )
+        elif last["warning"]:
+            warn_direct_caller(last["warning"])
+        lineages = [(r["example_trial"], r["example_seeds"]) for r in done if r["survivors"][-1]]
+        return Tail(
+            **last,
+            above_ms=above_ms,
+            measure=measure,
+            experiment=repr(experiment),
+            curve=curve,
+            relative_error=error,
+            repetitions=len(done),
+            _point=point,
+            event_count=sum(r["events"] for r in (pilot, *done)),
+            _lineages=lineages[:_MAX_EXAMPLES],
+        )
+
+    with keep_on_ctrl_c(lambda: result(interrupted=True) if done else None):
+        with (
+            count_progress(progress, "repetition") as on_progress,
+            _splitter(point, work.config, particles, threads) as run,
+        ):
+            (pilot,) = run([above_ms], range(1), lambda _: on_progress(0, _MIN_REPETITIONS))
+            while (wanted := min(most, _repetitions_needed(done, particles, relative_error))) > len(
+                done
+            ):
+                done += run(
+                    pilot["levels_ms"],
+                    range(len(done) + 1, wanted + 1),
+                    lambda finished: on_progress(len(done) + finished, wanted),  # noqa: B023
+                )
+        warn_if_changed()
+        return result(interrupted=False)
 
 
 def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | None) -> Experiment:

@@ -78,7 +78,7 @@ def test_a_known_limit_is_counted_apart_from_failures() -> None:
     schedule = dataclasses.replace(
         schedule, faults=(el.actions.at(0, el.actions.crash(1)),), initial_leader=None
     )
-    found = _play_schedules(iter([schedule]), 1, 1, 1, lambda *_: None)
+    found = _play_schedules(iter([schedule]), 1, 1, 1, None, lambda *_: None)
     assert (found.runs, found.broken, found.limited) == (1, 0, 1)
     assert "1 did not agree because of a known limit" in str(found)
 

@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.sweeps.journal import Journal, JournalError
+from electionlab.sweeps.journal import Journal, JournalError, _read_record
 from tests.waiting import interrupted
 
 CUTS = 160
@@ -56,14 +56,11 @@ def journal(tmp_path: Path) -> Path:
 
 
 def ends_of_records(path: Path) -> list[int]:
-    from electionlab.sweeps.journal import _record_at
-
-    data = memoryview(path.read_bytes())
-    ends = [0]
-    while ends[-1] < len(data):
-        record = _record_at(data, ends[-1])
-        assert record is not None
-        ends.append(record[2])
+    ends, size = [0], path.stat().st_size
+    with path.open("rb") as file:
+        while ends[-1] < size:
+            assert _read_record(file, size)
+            ends.append(file.tell())
     return ends
 
 

@@ -551,13 +551,13 @@ def test_ctrl_c_raises_and_keeps_the_finished_trials(nodes: int) -> None:
         el.sweep,
         el.Raft(nodes=nodes),
         experiment=CRASH,
-        trials=50_000_000,
+        trials=1_000_000,
         seed=1,
         progress=press_ctrl_c,
     )
     assert result.interrupted
     assert len(reported) == 1  # the sweep did not go on to another round
-    assert reported[0] <= sum(result.trials) < 50_000_000
+    assert reported[0] <= sum(result.trials) < 1_000_000
     trial = int(result.column("trial")[-1])
     one = el.sweep(
         el.Raft(nodes=nodes), experiment=CRASH, trials=1, first_trial=trial, seed=1, threads=1

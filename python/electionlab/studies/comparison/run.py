@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
-from electionlab._util.progress import count_progress
+from electionlab._util.progress import count_progress, keep_on_ctrl_c
 from electionlab._util.text import aligned, counted, listed, wrapped
 from electionlab._util.validation import UsageWarning, no_such, user_stacklevel, whole_number
 from electionlab.model.user_protocol import UserProtocol
@@ -438,6 +438,7 @@ def compare(
 
     Raises:
         ValueError: An argument is out of range, or a protocol unknown.
+        KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished protocols.
 
     Warns:
         UsageWarning: The protocols differ in timeouts, heartbeats, sizes or ring orders. The
@@ -464,4 +465,7 @@ def compare(
             threads,
             lambda: on_progress(next(steps), len(subjects) * STEPS),
         )
-        return Comparison([ProtocolBenchmark(subject, plan) for subject in subjects], plan)
+        found: list[ProtocolBenchmark] = []
+        with keep_on_ctrl_c(lambda: Comparison(found, plan) if found else None):
+            found.extend(ProtocolBenchmark(subject, plan) for subject in subjects)
+        return Comparison(found, plan)

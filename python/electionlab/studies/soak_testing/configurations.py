@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from electionlab._util.progress import partial_result
 from electionlab.protocols import catalog
 from electionlab.protocols.catalog import Protocol
 from electionlab.studies.soak_testing.nemesis import KINDS
@@ -91,7 +92,7 @@ def soak_configurations(
     Args:
         names: Keys of `CONFIGURATIONS`. A protocol's name selects all of its configurations. By
             default, every configuration runs.
-        each: Called with the name and the result of each finished configuration.
+        each: Called with the name and the result of each configuration, also of an interrupted one.
         options: As for `electionlab.studies.soak`.
 
     Raises:
@@ -106,7 +107,12 @@ def soak_configurations(
     for line in chosen:
         make, spared, one_leader = CONFIGURATIONS[line]
         kinds = None if spared is None else [kind for kind in KINDS if kind not in spared]
-        each(line, soak(make, kinds=kinds, one_leader_at_a_time=one_leader, **options))
+        try:
+            each(line, soak(make, kinds=kinds, one_leader_at_a_time=one_leader, **options))
+        except KeyboardInterrupt:
+            if (partial := partial_result()) is not None:
+                each(line, partial)
+            raise
 
 
 __all__: Sequence[str] = ["CONFIGURATIONS", "Configuration", "soak_configurations"]

@@ -26,7 +26,7 @@ from electionlab._core import run_scenario
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.progress import CountCallback, count_progress, show_status
+from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, show_status
 from electionlab._util.validation import (
     path_of,
     real_number,
@@ -424,6 +424,7 @@ def _play_schedules(
     wanted: int,
     max_failures: int,
     threads: int,
+    folder: Path | None,
     on_progress: CountCallback,
 ) -> Soak:
     """Runs fault schedules until the wanted number of faults has been injected."""
@@ -432,7 +433,13 @@ def _play_schedules(
     failures: list[Failure] = []
     runs = broken = limited = 0
     hours = agreed_ms = bound_ms = 0.0
-    with system.thread_pool(threads) as pool:
+
+    def so_far() -> Soak:
+        return Soak(
+            runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited
+        )
+
+    with keep_on_ctrl_c(lambda: so_far() if runs else None), system.thread_pool(threads) as pool:
         apply: Any = pool.map if threads > 1 else map
         while (injected := _count_faults(faults)) < wanted:
             if not injected and runs >= MAX_BATCH * each:
@@ -441,9 +448,9 @@ def _play_schedules(
             size = min(MAX_BATCH, 1 + (wanted - injected) // (200 * each))
             batch = list(itertools.islice(schedules, size))
             for played, outcomes in apply(lambda one: (one, one.outcomes(each)), batch):
-                runs += each
                 bound_ms = max(bound_ms, played.bound_ms)
                 for trial, outcome in enumerate(outcomes):
+                    runs += 1
                     faults.update(outcome.faults)
                     hours += outcome.end_ms / 3.6e6
                     broken += bool(outcome.broken)
@@ -453,7 +460,9 @@ def _play_schedules(
                     elif len(failures) < max_failures:
                         alive = partial(on_progress, injected, wanted)
                         failures.append(played.shrunk(trial, outcome.broken, alive))
-    return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited)
+                        if folder is not None:
+                            failures[-1]._save(folder)
+    return so_far()
 
 
 @explained
@@ -495,7 +504,7 @@ def soak(
 
     Raises:
         ValueError: An argument is out of range; the message names it.
-        KeyboardInterrupt: Ctrl-C was pressed.
+        KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished runs.
     """
     protocols = [protocol(nodes) for nodes in SIZES] if callable(protocol) else [protocol]
     if not all(isinstance(one, (Protocol, UserProtocol)) for one in protocols):
@@ -516,11 +525,7 @@ def soak(
         truth("one_leader_at_a_time", one_leader_at_a_time),
     )
     with count_progress(progress, "fault") as on_progress:
-        found = _play_schedules(schedules, wanted, max_failures, threads, on_progress)
-    if folder is not None:
-        for failure in found.failures:
-            failure._save(folder)
-    return found
+        return _play_schedules(schedules, wanted, max_failures, threads, folder, on_progress)
 
 
 __all__: Sequence[str] = ["Failure", "Soak", "soak"]

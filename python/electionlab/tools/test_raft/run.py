@@ -15,7 +15,7 @@ from typing import Any
 
 from electionlab._util import system
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import CountCallback, count_progress, show_status
+from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, show_status
 from electionlab._util.text import counted
 from electionlab._util.validation import no_such, real_number, truth, whole_number
 from electionlab.cluster.cluster import Cluster
@@ -95,6 +95,7 @@ def test_raft(
 
     Raises:
         ValueError: An argument is out of range, or the folder or file does not exist.
+        KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished runs.
     """
     seed = whole_number("seed", seed, 0, 2**62)
     if runs is not None:
@@ -122,7 +123,25 @@ def test_raft(
         return " ".join(["electionlab test-raft", *map(system.shell_word, words)])
 
     test, limits = _Test(election_only, restarts), Limits(timeout_s, memory_mb, time_limit_s)
-    with count_progress(progress, "run") as report, _collect_garbage_rarely():
+
+    def result(found: dict[str, Any]) -> RaftTest:
+        complete, coverage = found["verdict"] == "passed", test.coverage()
+        findings = sorted(test.findings.values(), key=lambda finding: _rank(finding["harm"]))
+        for finding in findings:
+            finding["repeat"] = repeat(finding["schedule"], finding["seed"], 1)
+        if test.worst:
+            if not complete and found is not test.worst:
+                coverage["notes"] += (f"other faults may be hidden: {found['sentence']}",)
+            found = test.worst | {"notes": coverage["notes"] + test.worst.get("notes", ())}
+            found |= findings[0] | {"paper": STATEMENTS[findings[0]["rule"]].paper}
+        whole = {"seed": seed, "repeat": repeat(schedule, seed, runs)}
+        return RaftTest(**coverage | whole | found, findings=tuple(findings), complete=complete)
+
+    with (
+        keep_on_ctrl_c(lambda: result(_unknown_verdict("the test was interrupted"))),
+        count_progress(progress, "run") as report,
+        _collect_garbage_rarely(),
+    ):
         try:
             command, env = test.prepare(given, limits)
 
@@ -139,17 +158,7 @@ def test_raft(
             found = _unknown_verdict(str(error))
         finally:
             test.close()
-    complete, coverage = found["verdict"] == "passed", test.coverage()
-    findings = sorted(test.findings.values(), key=lambda finding: _rank(finding["harm"]))
-    for finding in findings:
-        finding["repeat"] = repeat(finding["schedule"], finding["seed"], 1)
-    if test.worst:
-        if not complete and found is not test.worst:
-            coverage["notes"] += (f"other faults may be hidden: {found['sentence']}",)
-        found = test.worst | {"notes": coverage["notes"] + test.worst.get("notes", ())}
-        found |= findings[0] | {"paper": STATEMENTS[findings[0]["rule"]].paper}
-    whole = {"seed": seed, "repeat": repeat(schedule, seed, runs)}
-    return RaftTest(**coverage | whole | found, findings=tuple(findings), complete=complete)
+    return result(found)
 
 
 # Otherwise pytest would collect this function from every test file that imports it.
