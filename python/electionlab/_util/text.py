@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import textwrap
 from collections.abc import Iterable
 
@@ -17,6 +18,15 @@ def listed(items: Iterable[object], conjunction: str = "and") -> str:
 def counted(number: float, noun: str, plural: str = "") -> str:
     """Returns "1 run" or "2,000 runs". Give ``plural`` if it is not the noun with an "s"."""
     return f"{number:,.15g} {noun if number == 1 else plural or noun + 's'}"
+
+
+def compact(number: float) -> str:
+    """Writes a number with two significant digits, such as "0.35", "11k" or "2.5M"."""
+    number = float(f"{number:.2g}")
+    for unit, letter in ((1e6, "M"), (1e3, "k")):
+        if unit <= number < math.inf:
+            return f"{number / unit:g}{letter}"
+    return f"{number:g}"
 
 
 def duration(ms: float, *, precise: bool = False) -> str:

@@ -18,6 +18,7 @@ import inspect
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Annotated, Any, get_args
 
 import typer
@@ -145,7 +146,9 @@ class OptionGroup:
     def __init__(self, source: Callable[..., Any], names: dict[str, str]) -> None:
         self._source = source
         self._names = names
-        known = inspect.signature(source, eval_str=True).parameters
+        # A source may return a DataFrame, but pandas is too slow to import for its annotation.
+        unimported = {"pd": SimpleNamespace(DataFrame=Any)}
+        known = inspect.signature(source, eval_str=True, locals=unimported).parameters
         self._parsers = {
             option: _parser_for(name, known[name].annotation) for option, name in names.items()
         }

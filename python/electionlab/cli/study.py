@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 import typer
 
+from electionlab._util.text import aligned, compact
 from electionlab._util.validation import no_such
 from electionlab.checker.fault_matrix import CONDITIONS, ROWS
 from electionlab.checker.fault_matrix import matrix as fault_matrix
@@ -27,8 +28,9 @@ from electionlab.cli.output import (
     write_table,
 )
 from electionlab.model.network import Network
+from electionlab.studies import detectors as detection
 from electionlab.studies import fig16 as figure16
-from electionlab.studies.detectors import curve as detection
+from electionlab.sweeps.choice import cell
 
 
 def fig16(
@@ -144,13 +146,19 @@ def detectors(
         progress=False if quiet else None,
         **settings,
     )
-    write_table(csv, curve.to_frame)
+    write_table(csv, lambda: curve)
     if plot is not None:
-        save_plot(curve.plot, plot)
+        save_plot(lambda: detection.plot_detector_curve(curve), plot)
+    points = curve.to_dict("records")
     if as_json:
-        print_json({"seed": seed, "points": curve.to_frame().to_dict("records")})
-    else:
-        typer.echo(curve)
+        print_json({"seed": seed, "points": points})
+        return
+    rows = [["detector", "parameter", "mean detection (ms)", "mistakes per second", "accuracy"]]
+    for row in points:
+        time, rate = detection.estimates_of(row)
+        cells = cell(time, "{:.1f}".format), cell(rate, compact), f"{row['accuracy']:.6f}"
+        rows.append([row["detector"], f"{row['parameter']} {row['value']:g}", *cells])
+    typer.echo(f"{aligned(rows)}\n\nParentheses hold 95% confidence intervals.")
 
 
 def matrix(

@@ -24,9 +24,9 @@ FAINT, LINE, SOLID = 0.1, 1.0, 1000.0
 
 
 @functools.lru_cache(maxsize=1024)
-def width_of(text: str, size: float = style.FONT_SIZE) -> float:
+def width_of(text: str, size: float = style.FONT_SIZE, weight: str = "normal") -> float:
     """Returns the width of a line of text in typographic points."""
-    font = font_manager.FontProperties(size=size)
+    font = font_manager.FontProperties(size=size, weight=weight)
     return float(text_to_path.get_text_width_height_descent(text, font, ismath=False)[0])
 
 
@@ -49,6 +49,11 @@ class Room:
         """Converts data coordinates, of shape (n, 2), to points from the axes' lower left."""
         pixels = self.ax.transData.transform(np.reshape(data, (-1, 2)))
         return np.asarray((pixels - self.ax.bbox.p0) * self._points_per_pixel)
+
+    def data(self, points: npt.ArrayLike) -> Points:
+        """Converts points from the axes' lower left to data coordinates."""
+        pixels = np.asarray(points) / self._points_per_pixel + self.ax.bbox.p0
+        return np.asarray(self.ax.transData.inverted().transform(pixels))
 
     def _cell_indexes(self, points: Points) -> tuple[Any, Any]:
         cells = np.clip(np.rint(points), 0, np.array(self._cell_costs.shape) - 1).astype(int)
@@ -88,7 +93,7 @@ class Room:
             size: The font size.
             options: As for `matplotlib.text.Text`.
         """
-        half = width_of(text, size) / 2 + 1.5, size / 2 + 0.5
+        half = width_of(text, size, options.get("weight", "normal")) / 2 + 1.5, size / 2 + 0.5
         grid = np.mgrid[-half[0] : half[0] + 0.1, -half[1] : half[1] + 0.1].reshape(2, -1).T
         best, lowest = None, (crossing + 0.25) * size * LINE
         for x, y, angle in places:
@@ -102,8 +107,7 @@ class Room:
             return False
         x, y, angle, cells = best
         self._cell_costs[cells] = SOLID
-        pixels = np.array([x, y]) / self._points_per_pixel + self.ax.bbox.p0
-        x, y = self.ax.transData.inverted().transform(pixels)
+        x, y = self.data((x, y))
         halo = [patheffects.withStroke(linewidth=2.5, foreground="#FFFFFF")] if lowest else None
         style.write(
             self.ax,

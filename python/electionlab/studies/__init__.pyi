@@ -4,8 +4,7 @@ from . import fig16 as fig16
 from .comparison.faults import FAULTS as FAULTS
 from .comparison.run import Comparison as Comparison
 from .comparison.settings import comparable as comparable
-from .detectors.curve import DetectorCurve as DetectorCurve
-from .detectors.curve import detector_curve as detector_curve
-from .detectors.curve import plot_detector_curve as plot_detector_curve
+from .detectors import detector_curve as detector_curve
+from .detectors import plot_detector_curve as plot_detector_curve
 from .soak_testing.run import Soak as Soak
 from .soak_testing.run import soak as soak

@@ -11,13 +11,15 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.text import aligned, counted, listed, wrapped
+from electionlab._util.text import aligned, compact, counted, listed, wrapped
 from electionlab.sweeps import plot_text
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
 
 if TYPE_CHECKING:
     import pandas as pd
+    from matplotlib.axes import Axes
 
+    from electionlab.plot.sizes import Size
     from electionlab.sweeps.result import Sweep
 
 #: Tables and figures do not tell rates below this one apart. It is one election in eight years.
@@ -25,6 +27,8 @@ NEGLIGIBLE = 0.01
 #: The verdicts on a setting without an objection.
 ACCEPTABLE, UNDECIDED, TOO_MANY = "acceptable", "may exceed the limit", "too many elections"
 UNFINISHED = "unfinished failovers"
+# The figure of a larger grid names its points by colour and symbol.
+_MAX_LABELS = 9
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,22 +52,32 @@ class Setting:
     protocol: Any = dataclasses.field(default=None, repr=False)
 
 
+def ruled_out(setting: Setting) -> str:
+    """Returns why a setting cannot be chosen whatever the limit, or ""."""
+    finishes = math.isfinite(setting.failover_ms.value) and not setting.failover_ms.at_least
+    return setting.objection or ("" if finishes else UNFINISHED)
+
+
 def verdict(setting: Setting, tolerated: float) -> str:
     """Returns `ACCEPTABLE`, or else the reason why a setting cannot be chosen."""
-    if setting.objection:
-        return setting.objection
-    if setting.failover_ms.at_least or not math.isfinite(setting.failover_ms.value):
-        return UNFINISHED
+    if reason := ruled_out(setting):
+        return reason
     if setting.needless_per_month.high <= tolerated:
         return ACCEPTABLE
     return TOO_MANY if setting.needless_per_month.low > tolerated else UNDECIDED
 
 
-def choose(settings: Iterable[Setting], tolerated: float) -> Setting | None:
-    """Returns the fastest acceptable setting, or None. The lower rate breaks a tie."""
+def choose(settings: Iterable[Setting], tolerated: float, *, tie: float = 0.0) -> Setting | None:
+    """Returns the fastest acceptable setting, or None.
+
+    A failover that is slower by at most the share ``tie`` counts as equally fast. The lowest rate
+    wins among those, and the first setting wins among negligible rates.
+    """
+    acceptable = [one for one in settings if verdict(one, tolerated) == ACCEPTABLE]
+    fastest = min((one.failover_ms.value for one in acceptable), default=0)
     return min(
-        (one for one in settings if verdict(one, tolerated) == ACCEPTABLE),
-        key=lambda one: (one.failover_ms.value, one.needless_per_month.high),
+        (one for one in acceptable if one.failover_ms.value <= (1 + tie) * fastest),
+        key=lambda one: max(one.needless_per_month.high, negligible(tolerated)),
         default=None,
     )
 
@@ -75,13 +89,7 @@ def negligible(tolerated: float) -> float:
 
 def rate(value: float, floor: float = NEGLIGIBLE) -> str:
     """Formats a rate with two significant digits, such as "<0.01", "0.35" or "11k"."""
-    if value < floor:
-        return f"<{floor:g}"
-    value = float(f"{value:.2g}")
-    for unit, letter in ((1e6, "M"), (1e3, "k")):
-        if unit <= value < math.inf:
-            return f"{value / unit:g}{letter}"
-    return f"{value:g}"
+    return f"<{floor:g}" if value < floor else compact(value)
 
 
 def cell(estimate: Estimate, show: Callable[[float], str]) -> str:
@@ -138,7 +146,7 @@ class Tradeoff:
         if setting not in self.settings:
             raise ValueError(f"setting={setting!r}: must be one of this result's settings")
         names = plot_text.point_names(self.sweep)
-        return names[self.settings.index(setting)] or "the given setting"
+        return names[self.settings.index(setting)] or "the only one tried"
 
     def _with_verdict(self, wanted: str) -> list[Setting]:
         """Returns the settings that have a verdict, with the fastest first."""
@@ -218,6 +226,58 @@ class Tradeoff:
             table += f"<tr{look}><td>{'</td><td>'.join(row)}</td></tr>"
         remarks = "<br>".join(map(html.escape, self._remarks()))
         return f"<p><b>{html.escape(self._answer())}</b></p><table>{table}</table><p>{remarks}</p>"
+
+    def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
+        """Draws each setting's failover against its needless elections, and stars the `best`.
+
+        Bars are 95% confidence intervals. An arrow marks a bound, or a failover that is too slow
+        for the axis. Settings that no limit would make acceptable are crossed out. In a large grid,
+        colours and symbols replace the labels. Labels for which there is no room are left out.
+
+        Args:
+            ax: Axes to draw on, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper", "column" or "slide".
+        """
+        require("matplotlib")
+        from electionlab.plot.charts import COLOURS
+        from electionlab.plot.tradeoff import Mark, plot_tradeoff
+
+        best, limit = self.best, self.tolerated_per_month
+        what, unit = plot_text.statistic_of(self.measure, self.statistic)
+        title = f"No setting is {'shown to be ' if self._with_verdict(UNDECIDED) else ''}acceptable"
+        if best:
+            title = (
+                f"Fastest acceptable: {self.label(best)},\n"
+                f"with a {what} of {best.failover_ms.text(unit)}"
+            )
+        columns = plot_text.value_columns(self.sweep)
+        columns = {name: cells for name, cells in columns.items() if len(set(cells)) > 1} or columns
+        colours, shapes = plot_text.grid_names(self.sweep, len(COLOURS))
+        marks = [
+            Mark(
+                one.failover_ms,
+                one.needless_per_month,
+                label=" / ".join(cells[k] for cells in columns.values()),
+                colour=colours[k] if colours else "",
+                shape=shapes[k] if shapes and len(shapes) > _MAX_LABELS else "",
+                objection=ruled_out(one),
+                is_best=one is best,
+            )
+            for k, one in enumerate(self.settings)
+        ]
+        return plot_tradeoff(
+            marks,
+            x_label="needless elections a month",
+            y_label=plot_text.with_unit(what, unit),
+            title=title,
+            caption=plot_text.caption(self.sweep),
+            labels_name=plot_text.axes(self.sweep, list(columns)),
+            limit=limit,
+            floor=negligible(limit),
+            joined=bool(colours) or plot_text.is_ascending(self.sweep),
+            ax=ax,
+            size=size,
+        )
 
     def to_frame(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per setting.

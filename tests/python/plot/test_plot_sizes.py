@@ -64,9 +64,9 @@ DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
     "sweep_ecdf": lambda cluster, size: swept(3, 5).plot_ecdf("agreed_ms", size=size),
     "museum": lambda cluster, size: el.museum.run("bully-asks-lower").plot(size=size),
     "case": lambda cluster, size: el.classroom.cases["herd"].run(runs=1).plot(size=size),
-    "detectors": lambda cluster, size: el.studies.detector_curve(
-        {"fixed": [100, 200]}, trials=3
-    ).plot(size=size),
+    "detectors": lambda cluster, size: el.studies.plot_detector_curve(
+        el.studies.detector_curve({"fixed": [100, 200]}, trials=3), size=size
+    ),
 }
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import csv
-import dataclasses
 import itertools
 import json
 import math
@@ -11,6 +10,7 @@ from pathlib import Path
 
 import matplotlib.pyplot as plt
 import numpy as np
+import pandas as pd
 import pytest
 from scipy import integrate, stats
 from typer.testing import CliRunner
@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab import _core
 from electionlab.cli import app
-from electionlab.studies.detectors.curve import DEFAULT_VALUES, PARAMETERS, detector_curve
+from electionlab.studies.detectors import DEFAULT_VALUES, PARAMETERS, detector_curve, estimates_of
 from electionlab.sweeps.formulas import survival
 
 DELAYS: dict[str, el.delays.Delay] = {
@@ -149,9 +149,14 @@ def test_the_engine_agrees_with_theorem_5(kind: str) -> None:
         {"nfd_s": [12, 40, 65]}, network=network, trials=100, observe_ms=20_000, seed=11, threads=2
     )
     widen = stats.norm.ppf(0.99995) / stats.norm.ppf(0.975)
-    for line in curve.figures.to_dict("records"):
-        exact = curve.nfd_s(line["value"])
-        assert exact is not None
+    for line in curve.to_dict("records"):
+        exact = el.sweeps.formulas.nfd_s_quality(
+            heartbeat_interval_ms=50,
+            freshness_shift_ms=line["value"],
+            one_way_delay_ms=DELAYS[kind],
+            loss_probability=0.05,
+        )
+        assert line["exact_mistakes_per_s"] == exact.mistakes_per_s
         assert line["undetected"] == 0
         assert line["detection_max_ms"] <= exact.detection_bound_ms
         for name, low, high, value in (
@@ -166,7 +171,7 @@ def test_the_engine_agrees_with_theorem_5(kind: str) -> None:
 
 def test_closed_form_is_not_offered_where_it_does_not_apply() -> None:
     base = el.studies.detector_curve("nfd_s", trials=1, observe_ms=10)
-    assert base.nfd_s(100) is not None
+    assert base["exact_mistakes_per_s"].notna().all()
     for network in (
         el.Network(duplicate_probability=0.1),
         el.Network(reorder_probability=0.1),
@@ -174,14 +179,14 @@ def test_closed_form_is_not_offered_where_it_does_not_apply() -> None:
         el.Network(links={(1, 2): el.Link(loss_probability=0.5)}),
     ):
         other = el.studies.detector_curve("nfd_s", network=network, trials=1, observe_ms=10)
-        assert other.nfd_s(100) is None
+        assert other["exact_mistakes_per_s"].isna().all()
 
 
 # --- the curve ------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
-def curve() -> el.studies.DetectorCurve:
+def curve() -> pd.DataFrame:
     return el.studies.detector_curve(
         {"fixed": [60, 100, 150, 600], "nfd_s": [40, 100, 600], "phi": [1, 2, 30]},
         trials=40,
@@ -192,30 +197,29 @@ def curve() -> el.studies.DetectorCurve:
 
 
 def test_the_detector_curve_does_not_depend_on_the_number_of_threads(
-    curve: el.studies.DetectorCurve,
+    curve: pd.DataFrame,
 ) -> None:
     again = el.studies.detector_curve(
         {"nfd_s": [100], "fixed": [150]}, trials=40, observe_ms=10_000, seed=3, threads=1
     )
-    for _, line in again.figures.iterrows():
-        same = curve.figures[
-            (curve.figures["detector"] == line["detector"])
-            & (curve.figures["value"] == line["value"])
+    for _, line in again.iterrows():
+        same = curve[
+            (curve["detector"] == line["detector"]) & (curve["value"] == line["value"])
         ].iloc[0]
         assert line.equals(same), (line, same)
 
 
-def test_a_longer_timeout_trades_speed_for_accuracy(curve: el.studies.DetectorCurve) -> None:
-    for detector in curve.detectors:
-        lines = curve.figures[curve.figures["detector"] == detector]
+def test_a_longer_timeout_trades_speed_for_accuracy(curve: pd.DataFrame) -> None:
+    for detector in curve["detector"].unique():
+        lines = curve[curve["detector"] == detector]
         assert lines["mistakes_per_s"].is_monotonic_decreasing, detector
         assert lines["detection_p50_ms"].is_monotonic_increasing, detector
         assert lines["accuracy"].is_monotonic_increasing, detector
         assert lines["mistakes"].iloc[0] > 50 * max(lines["mistakes"].iloc[-1], 1), detector
 
 
-def test_the_columns_of_the_detector_curve_are_consistent(curve: el.studies.DetectorCurve) -> None:
-    f = curve.figures
+def test_the_columns_of_the_detector_curve_are_consistent(curve: pd.DataFrame) -> None:
+    f = curve
     assert (f["parameter"] == f["detector"].map(PARAMETERS)).all()
     assert (f["observed_s"] == 400).all()
     assert (f["seed"] == 3).all()
@@ -244,7 +248,7 @@ def test_detection_time_without_jitter_matches_the_formula() -> None:
     c = el.studies.detector_curve(
         {"nfd_s": [100]}, network=el.Network(one_way_delay_ms=5), trials=400, observe_ms=100, seed=2
     )
-    line = c.figures.iloc[0]
+    line = c.iloc[0]
     assert line["mistakes"] == 0
     assert line["detection_ms"] == pytest.approx(125, abs=4 * 50 / math.sqrt(12 * 400))
     assert 100 <= line["detection_p50_ms"] <= line["detection_max_ms"] <= 150
@@ -317,50 +321,22 @@ def test_failure_detection_can_be_measured_in_other_protocols(protocol: str) -> 
 # --- plots and the command ------------------------------------------------------------------------
 
 
-@pytest.mark.slow
-def test_the_plot_shows_each_detectors_curve(curve: el.studies.DetectorCurve) -> None:
-    ax = el.studies.plot_detector_curve(curve)
-    assert ax.get_xscale() == ax.get_yscale() == "log"
-    assert ax.get_xlabel() == "mean detection time of a crash (ms)"
-    assert ax.get_ylabel() == "mistakes per second (1 / T_MR)"
-    legend = ax.get_legend()
-    assert legend is not None
-    texts = [text.get_text() for text in legend.get_texts()]
-    assert [text.split("\n")[0] for text in texts] == [
-        "fixed timeout",
-        "NFD-S",
-        "phi accrual",
-        "NFD-S, closed form",
-        "no mistake seen:",
-    ]
-    # The plotted points match the frame.
-    line = curve.figures[curve.figures["detector"] == "nfd_s"].iloc[0]
-    drawn = np.concatenate([np.asarray(one.get_xydata()) for one in ax.get_lines()])
-    place = np.array([line["detection_ms"], line["mistakes_per_s"]])
-    assert np.any(np.all(np.isclose(drawn, place), axis=1))
-    colours = {one.get_color() for one in ax.get_lines() if one.get_linestyle() == "-"}
-    assert len(colours) == 3
+def test_the_plot_shows_each_detectors_curve_and_its_bounds(curve: pd.DataFrame) -> None:
+    curve = curve.copy()
+    curve.loc[[0, 1], "undetected"] = 3
     own = plt.figure().add_subplot()
-    assert curve.plot(ax=own) is own
+    assert el.studies.plot_detector_curve(curve, ax=own) is own
+
+    def drawn(gid: str) -> set[tuple[float, ...]]:
+        return {tuple(np.ravel(line.get_xydata())) for line in own.lines if line.get_gid() == gid}
+
+    seen, unseen = curve[curve["mistakes"] > 0], curve[curve["mistakes"] == 0]
+    places = list(zip(seen["mistakes_per_s"], seen["detection_ms"], strict=True))
+    assert drawn("setting") >= set(places)
+    assert drawn("bound-up") == set(places[:2])
+    assert {rate for rate, _ in drawn("bound-left")} == set(unseen["mistakes_high_per_s"])
+    assert len({line.get_color() for line in own.lines if line.get_gid() == "setting"}) == 3
     plt.close("all")
-
-
-def test_the_plot_marks_points_with_undetected_crashes(curve: el.studies.DetectorCurve) -> None:
-    figures = curve.figures.copy()
-    figures.loc[[0, 1], "undetected"] = 3
-    ax = dataclasses.replace(curve, figures=figures).plot(ax=plt.figure().add_subplot())
-    arrows = [line for line in ax.lines if line.get_gid() == "lower-bound"]
-    assert len(arrows) == 2
-    assert figures.loc[0, "detection_ms"] in [arrow.get_xdata()[0] for arrow in arrows]
-    assert f"2 of {len(figures)}" in ax.get_title(loc="left")
-    plt.close("all")
-
-
-def test_the_table_is_readable(curve: el.studies.DetectorCurve) -> None:
-    lines = str(curve).splitlines()
-    assert len(lines) == 2 + len(curve.figures)
-    assert all(len(line) <= 100 for line in lines)
-    assert "freshness_shift_ms 100" in str(curve)
 
 
 def test_each_detector_has_default_parameter_values_in_ascending_order() -> None:
@@ -416,11 +392,9 @@ def test_the_detectors_command_prints_its_results_and_refuses_bad_options(
 @pytest.mark.slow
 def test_undetected_crashes_make_the_detection_time_a_lower_bound() -> None:
     curve = detector_curve({"fixed": [300]}, trials=40, observe_ms=5000, horizon_ms=270, seed=1)
-    line = curve.figures.iloc[0]
+    line = curve.iloc[0]
     assert 0 < line["undetected"] < 40
     assert line["detection_high_ms"] == math.inf
     assert (line["detection_max_ms"], line["detection_max_at_least"]) == (270, True)
     assert line["detection_ms"] > 270 * line["undetected"] / 40
-    assert "> 270.0" in str(curve)
-    assert f"> {line['detection_ms']:.1f}" in str(curve)
-    curve.plot()
+    assert estimates_of(line.to_dict())[0].at_least

@@ -88,7 +88,7 @@ CALLS: dict[str, Callable[[Any], Any]] = {
     "comparable": lambda n: el.studies.comparable("raft", timeout_ms=n).options,
     "compare": lambda n: el.compare(el.ChangRoberts(3), timeout_ms=n, runs=1, trials=1).timeout_ms,
     "detectors": lambda n: str(
-        el.studies.detector_curve({"fixed": [n]}, trials=2, observe_ms=n, warm_up_ms=n)
+        el.studies.detector_curve({"fixed": [n]}, trials=2, observe_ms=n, warm_up_ms=n).to_dict()
     ),
     "fig16": lambda n: str(el.studies.fig16.run(3, curves=["12-24"], horizon_ms=n)),
     "client": lambda n: seconds("ttl_s", n),

@@ -16,7 +16,7 @@ from electionlab.studies.soak_testing.run import Soak
 
 RESULTS = [
     *(el.types.Advice, el.types.RaftTest, el.Trace, Story),
-    *(el.studies.Comparison, el.studies.DetectorCurve),
+    *(el.studies.Comparison, el.sweeps.Tradeoff),
     *(el.studies.fig16.Fig16, el.sweeps.Sweep, el.checker.Matrix),
 ]
 RETURNS = {

@@ -12,12 +12,12 @@ from typing import Any
 import numpy as np
 
 from electionlab import _core
+from electionlab._util.text import duration as any_duration
 from electionlab._util.validation import no_such, whole_number
 from electionlab.delays import Delay, percentiles
 from electionlab.model.network import Link, Network, plain
 from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.formulas import survival
-from electionlab.tools.advise.formatting import duration
 
 MAX_MEMBERS = 9
 #: The retransmission delay of Linux's TCP. A lost packet is resent after about this many ms plus
@@ -30,6 +30,11 @@ SPREADS = (8, 2, 30)
 
 #: Maps each ordered pair of member numbers to the round-trip time between the two members.
 RoundTrips = dict[tuple[int, int], "Time"]
+
+
+def duration(ms: float) -> str:
+    """Formats a time in ms. Round trips and fsyncs need fractions of a millisecond."""
+    return any_duration(ms, precise=True)
 
 
 class NoTailError(ValueError):

@@ -20,11 +20,11 @@ import numpy as np
 from electionlab import actions, experiments
 from electionlab.model.network import Link, Machine
 from electionlab.protocols.catalog import make_protocol
+from electionlab.sweeps.choice import NEGLIGIBLE
 from electionlab.sweeps.estimates import Array, Estimate
 from electionlab.sweeps.needless import MONTH_MS, estimate_rate
 from electionlab.sweeps.run import sweep
 from electionlab.tools.advise.conditions import Conditions, Stalls
-from electionlab.tools.advise.formatting import NEGLIGIBLE
 from electionlab.tools.advise.systems import Model
 
 HOURS_PER_MONTH = 30 * 24

@@ -5,9 +5,9 @@ from __future__ import annotations
 import dataclasses
 import math
 
+from electionlab.sweeps.choice import rate
 from electionlab.sweeps.estimates import Estimate
 from electionlab.tools.advise.costs import HOURS_PER_MONTH
-from electionlab.tools.advise.formatting import rate
 
 #: Two rates agree if they are within this factor. This is a margin that we chose.
 FACTOR = 3

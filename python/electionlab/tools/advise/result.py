@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import textwrap
-from collections.abc import Callable
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
@@ -13,8 +13,18 @@ from electionlab._util.json_data import json_dict
 from electionlab._util.optional import require
 from electionlab._util.text import aligned, counted, wrapped
 from electionlab._util.untrusted import shown
+from electionlab.sweeps.choice import (
+    ACCEPTABLE,
+    UNFINISHED,
+    Setting,
+    cell,
+    choose,
+    negligible,
+    rate,
+    verdict,
+)
 from electionlab.sweeps.estimates import Estimate
-from electionlab.tools.advise.formatting import NEGLIGIBLE, duration, rate
+from electionlab.tools.advise.conditions import duration
 from electionlab.tools.advise.observed import FACTOR, Observed
 from electionlab.tools.advise.systems import SYSTEMS
 from electionlab.tools.advise.vendors import VendorRule
@@ -23,6 +33,10 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
+    from electionlab.plot.sizes import Size
+
+#: A failover that is faster by only this share is not worth a less stable cluster in production.
+_TIE = 0.1
 _CAUSES = {
     "network": "packet loss and latency",
     "disk": "slow fsyncs",
@@ -44,16 +58,6 @@ def _cell_in_seconds(ms: float) -> str:
 
 def _paragraph(text: str, indent: str = "") -> str:
     return "\n".join(wrapped(text, indent=indent))
-
-
-def _format_cell(estimate: Estimate, show: Callable[[float], str]) -> str:
-    value, low, high = map(show, (estimate.value, estimate.low, estimate.high))
-    if estimate.at_most and low != high:
-        return f"at most {high}"
-    if math.isfinite(estimate.value) and not math.isfinite(estimate.high - estimate.low):
-        ends = ("?" if math.isinf(end) else show(end) for end in (estimate.low, estimate.high))
-        return f"{value} ({'-'.join(ends)})"
-    return value if low == high else f"{value} ({'0' if low[0] == '<' else low}-{high})"
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -91,15 +95,12 @@ class Row:
     objection: str
 
 
-def _fastest_row(rows: list[Row]) -> Row | None:
-    """Returns the settings with the fastest failover, or None if ``rows`` is empty.
-
-    Failover times within 10% of the fastest count as a tie. The settings with the fewest needless
-    leader changes win the tie.
-    """
-    best = min((row.failover_median_ms.value for row in rows), default=0)
-    close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
-    return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
+def _as_setting(row: Row) -> Setting:
+    """Returns what the choice of a setting looks at."""
+    objection = "advised against" if row.objection else ""
+    if not math.isfinite(row.failover_p99_ms.value):
+        objection = UNFINISHED
+    return Setting(row.setting, row.failover_median_ms, row.needless_per_month, objection=objection)
 
 
 @explained
@@ -157,20 +158,15 @@ class Advice:
             return f"{observed} Give your current setting to compare that with the table."
         guess = "" if self.current else ", if you run this default"
         return (
-            f"{observed} Predicted: {_format_cell(row.needless_per_month, rate)} a month at "
+            f"{observed} Predicted: {cell(row.needless_per_month, rate)} a month at "
             f"{self.label(row)}{guess}. "
             + _COMPARISONS[self.observed.compare(row.needless_per_month)]
         )
 
-    @property
-    def _stable_rows(self) -> list[Row]:
-        return [
-            row
-            for row in self.rows
-            if not row.objection
-            and row.needless_per_month.high <= self.tolerated_per_month
-            and math.isfinite(row.failover_p99_ms.value)
-        ]
+    def _choose(self, rows: Sequence[Row]) -> Row | None:
+        settings = [_as_setting(row) for row in rows]
+        best = choose(settings, self.tolerated_per_month, tie=_TIE)
+        return best and rows[settings.index(best)]
 
     @property
     def recommended(self) -> Row | None:
@@ -179,7 +175,7 @@ class Advice:
         A setting is stable enough if the upper estimate of its needless leader changes is at most
         `tolerated_per_month`. There is none if the observed changes refute the table.
         """
-        return None if self._is_refuted else _fastest_row(self._stable_rows)
+        return None if self._is_refuted else self._choose(self.rows)
 
     @property
     def _is_refuted(self) -> bool:
@@ -247,7 +243,9 @@ class Advice:
             parts = [f"For lack of measurements, we assumed: {assumed}. If that holds, it {claim}"]
         if self.unexplained:
             parts.append("That leaves out whatever causes the changes that you observe.")
-        if faster := [row for row in self.rows if 1.1 * row.failover_median_ms.value < median]:
+        if faster := [
+            row for row in self.rows if (1 + _TIE) * row.failover_median_ms.value < median
+        ]:
             rival = min(reversed(faster), key=lambda row: row.needless_per_month.high)
             if (most := rival.needless_per_month.high) > limit:
                 parts.append(
@@ -256,13 +254,12 @@ class Advice:
                 )
             elif rival.objection:
                 parts.append(f"The faster setting {self.label(rival)} {rival.objection}.")
-        for row in self._stable_rows:
-            if row.failover_median_ms.value < median:
+        for row in self.rows:
+            is_acceptable = verdict(_as_setting(row), limit) == ACCEPTABLE
+            if is_acceptable and row.failover_median_ms.value < median:
                 parts.append(f"{self.label(row)} is slightly faster, but no more stable.")
         if best.needless_with_heavy_tails > limit:
-            safe = _fastest_row(
-                [row for row in self._stable_rows if row.needless_with_heavy_tails <= limit]
-            )
+            safe = self._choose([r for r in self.rows if r.needless_with_heavy_tails <= limit])
             parts.append(
                 f"If the tails beyond your percentiles are heavy, {self.label(best)} has "
                 f"{rate(best.needless_with_heavy_tails)} a month"
@@ -295,17 +292,47 @@ class Advice:
         records = []
         for row in self.rows:
             record: dict[str, Any] = {**row.setting, "recommended": row is self.recommended}
-            for name, cell in vars(row).items():
-                if isinstance(cell, Estimate):
-                    record |= {name: cell.value, f"{name}_low": cell.low, f"{name}_high": cell.high}
+            for name, one in vars(row).items():
+                if isinstance(one, Estimate):
+                    record |= {name: one.value, f"{name}_low": one.low, f"{name}_high": one.high}
             records.append({**record, "needless_with_heavy_tails": row.needless_with_heavy_tails})
         return pd.DataFrame(records)
 
-    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws each setting's failover time and needless leader changes."""
-        from electionlab.tools.advise.plot import plot_advice
+    def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
+        """Draws the median failover against the needless changes, as `Tradeoff.plot` does."""
+        require("matplotlib")
+        from electionlab.plot.tradeoff import Mark, plot_tradeoff
 
-        return plot_advice(self, ax=ax, **options)
+        best, system = self.recommended, SYSTEMS[self.system]
+        title = "None of these settings can be recommended"
+        if best:
+            time = duration(best.failover_median_ms.value)
+            title = f"The recommended setting, {self.label(best)}, fails over in {time}"
+        marks = [
+            Mark(
+                row.failover_median_ms,
+                row.needless_per_month,
+                label=self.label(row) + (" (default)" if row.setting == system.default else ""),
+                objection=_as_setting(row).objection,
+                is_best=row is best,
+                other_rate=row.needless_with_heavy_tails,
+            )
+            for row in self.rows
+        ]
+        return plot_tradeoff(
+            marks,
+            x_label="needless leader changes a month",
+            y_label="median time without a leader (ms)",
+            title=title,
+            caption=f"{system.title}, {counted(self.members, 'member')}",
+            labels_name=" / ".join(system.default),
+            other_name="if tails are heavy",
+            limit=self.tolerated_per_month,
+            floor=negligible(self.tolerated_per_month),
+            joined=False,
+            ax=ax,
+            size=size,
+        )
 
     @property
     def table_text(self) -> str:
@@ -323,11 +350,11 @@ class Advice:
             cells.append(
                 [
                     mark + self.label(row) + ("*" if row.setting == default else "") + now,
-                    _format_cell(row.failover_median_ms, _cell_in_seconds),
-                    _format_cell(row.failover_p99_ms, _cell_in_seconds),
-                    _format_cell(row.needless_per_month, rate),
+                    cell(row.failover_median_ms, _cell_in_seconds),
+                    cell(row.failover_p99_ms, _cell_in_seconds),
+                    cell(row.needless_per_month, rate),
                     rate(row.needless_with_heavy_tails),
-                    _format_cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
+                    cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
                 ]
             )
         lines = aligned(cells).splitlines()

@@ -12,6 +12,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.text import listed
 from electionlab._util.validation import milliseconds, no_such, real_number, whole_number
 from electionlab.delays import DelayLike
+from electionlab.sweeps.choice import rate
 from electionlab.sweeps.estimates import Estimate, estimate
 from electionlab.tools.advise.conditions import (
     SPREADS,
@@ -19,10 +20,10 @@ from electionlab.tools.advise.conditions import (
     NoTailError,
     Stalls,
     Time,
+    duration,
     place_members,
 )
 from electionlab.tools.advise.costs import HOURS_PER_MONTH, Costs, Rate
-from electionlab.tools.advise.formatting import duration, rate
 from electionlab.tools.advise.observed import Observed
 from electionlab.tools.advise.prometheus import read_metrics
 from electionlab.tools.advise.renewals import RenewalCosts

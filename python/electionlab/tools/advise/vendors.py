@@ -5,8 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Collection, Iterator
 
-from electionlab.tools.advise.conditions import Conditions
-from electionlab.tools.advise.formatting import duration
+from electionlab.tools.advise.conditions import Conditions, duration
 
 #: etcd's FAQ asks for a p99 of the fsync time below this limit.
 ETCD_FSYNC_MS = 10

@@ -13,7 +13,6 @@ docs/guides/detectors.md defines the measures and shows the curve.
 
 from __future__ import annotations
 
-import dataclasses
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -24,13 +23,16 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
+from electionlab._util.text import counted
 from electionlab._util.validation import milliseconds, real_number
 from electionlab.delays import Delay, lognormal
 from electionlab.experiments import watch
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps import intervals
-from electionlab.sweeps.formulas import NfdQuality, nfd_s_quality
+from electionlab.sweeps.estimates import Estimate
+from electionlab.sweeps.formulas import nfd_s_quality
+from electionlab.sweeps.plot_text import describe_links, links_between
 from electionlab.sweeps.run import sweep
 
 if TYPE_CHECKING:
@@ -109,97 +111,32 @@ def _summarise_trials(
     return line
 
 
-@explained
-@dataclasses.dataclass(frozen=True, eq=False, repr=False)
-class DetectorCurve:
-    """The result of `detector_curve`: detection times and false alarms for each detector.
+def _nfd_s_rate(network: Network, machine: Machine, interval_ms: float, shift_ms: float) -> float:
+    """Returns the exact mistakes per second of NFD-S, or NaN if the formula does not apply.
 
-    Attributes:
-        figures: One row per detector and parameter value. The columns detector, parameter, value,
-            trials, observed_s and seed describe the experiment. detection_ms is the mean detection
-            time (see also _p50, _p95, _p99 and _max). undetected counts the trials in which the
-            crashed node was still trusted at the horizon. They count with the horizon, and a
-            column such as detection_at_least or detection_p95_at_least marks the values that are
-            then only lower bounds. mistakes counts false alarms, and mistakes_per_s is their rate
-            (1 / T_MR). recurrence_ms is the mean T_MR and duration_ms the mean T_M; without
-            mistakes they are inf and NaN. accuracy (P_A) is the fraction of time during which the
-            detector was right. Columns with _low and _high hold 95% confidence limits. For duration
-            and accuracy, these are NaN if there were fewer than five mistakes.
-        network: The link's settings.
-        machine: The nodes' settings.
-        heartbeat_interval_ms: The time between heartbeats (eta).
-        seed: The random seed of the trials.
+    It requires that all heartbeats have independent, identically distributed delays and losses.
     """
+    n = network
+    delay = n.to_config().get("one_way_delay_ms")
+    is_plain = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
+    if not is_plain or n.retransmission_timeout_ms or delay is None or machine != Machine():
+        return math.nan
+    return nfd_s_quality(
+        heartbeat_interval_ms=interval_ms,
+        freshness_shift_ms=shift_ms,
+        one_way_delay_ms=Delay(_core.check_distribution(delay, "one_way_delay_ms")),
+        loss_probability=n.loss_probability or 0.0,
+    ).mistakes_per_s
 
-    figures: pd.DataFrame
-    network: Network
-    machine: Machine
-    heartbeat_interval_ms: float
-    seed: int
 
-    def __repr__(self) -> str:
-        names = ", ".join(dict.fromkeys(self.figures["detector"]))
-        return f"DetectorCurve({names}; {len(self.figures)} points; seed={self.seed})"
-
-    @property
-    def detectors(self) -> tuple[str, ...]:
-        """The names of the detectors that were measured."""
-        return tuple(dict.fromkeys(self.figures["detector"]))
-
-    def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-        """Draws the curves; see `electionlab.studies.plot_detector_curve`."""
-        from electionlab.studies.detectors.plot import draw_detector_curve
-
-        return draw_detector_curve(self, ax=ax, size=size)
-
-    def to_frame(self) -> pd.DataFrame:
-        """Returns the measurements as a DataFrame, which is the same object as `figures`."""
-        return self.figures
-
-    def __str__(self) -> str:
-        lines = [
-            f"{'detector':<9} {'parameter':>24} {'detection':>9} {'95 %':>7} {'mistakes/s':>22} "
-            f"{'lasting':>8} {'accuracy':>10}",
-            f"{'':<9} {'':>24} {'mean ms':>9} {'ms':>7} {'(95 % confidence)':>22} {'mean ms':>8}",
-        ]
-        for row in self.figures.to_dict("records"):
-            rate = (
-                f"{row['mistakes_per_s']:.2g} ({row['mistakes_low_per_s']:.2g}, "
-                f"{row['mistakes_high_per_s']:.2g})"
-            )
-            lasting = "-" if math.isnan(row["duration_ms"]) else f"{row['duration_ms']:.1f}"
-            mean, p95 = (
-                f"{'> ' if row[f'{name}_at_least'] else ''}{row[f'{name}_ms']:.1f}"
-                for name in ("detection", "detection_p95")
-            )
-            lines.append(
-                f"{row['detector']:<9} {row['parameter'] + ' ' + format(row['value'], 'g'):>24} "
-                f"{mean:>9} {p95:>7} {rate:>22} "
-                f"{lasting:>8} {row['accuracy']:>10.6f}"
-            )
-        return "\n".join(lines)
-
-    def nfd_s(self, value: float) -> NfdQuality | None:
-        """Computes the exact speed and accuracy of the failure detector NFD-S on this link.
-
-        ``value`` is the detector's freshness shift in ms.
-
-        The formula requires that all heartbeats have independent, identically distributed delays
-        and losses. So the result is None if the link has duplicates, reordering, FIFO order,
-        retransmissions or overrides, or if the machine is not the default.
-        """
-        n = self.network
-        delay = n.to_config().get("one_way_delay_ms")
-        plain_link = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
-        plain_link = plain_link and not n.retransmission_timeout_ms
-        if not plain_link or delay is None or self.machine != Machine():
-            return None
-        return nfd_s_quality(
-            heartbeat_interval_ms=self.heartbeat_interval_ms,
-            freshness_shift_ms=value,
-            one_way_delay_ms=Delay(_core.check_distribution(delay, "one_way_delay_ms")),
-            loss_probability=n.loss_probability or 0.0,
-        )
+def estimates_of(row: Mapping[Any, Any]) -> tuple[Estimate, Estimate]:
+    """Returns the mean detection time and the mistakes per second in a row of `detector_curve`."""
+    time = row["detection_ms"], row["detection_low_ms"], row["detection_high_ms"]
+    rate = row["mistakes_per_s"], row["mistakes_low_per_s"], row["mistakes_high_per_s"]
+    return (
+        Estimate(*time, row["trials"], row["undetected"], at_least=row["undetected"] > 0),
+        Estimate(*rate, row["trials"], 0),
+    )
 
 
 def _read_detectors(
@@ -236,7 +173,7 @@ def detector_curve(
     seed: int = 1,
     threads: int = 0,
     progress: bool | None = None,
-) -> DetectorCurve:
+) -> pd.DataFrame:
     """Measures detection time and false alarms for several failure detectors.
 
     In each trial, node 2 monitors node 1 with the ``HeartbeatElection`` protocol. Node 2 counts as
@@ -262,7 +199,21 @@ def detector_curve(
         progress: Whether to show a progress bar. By default it appears after 2 s.
 
     Returns:
-        The measurements, which you can print, plot or convert to a DataFrame.
+        One row per detector and parameter value, which `plot_detector_curve` draws. The columns
+        detector, parameter, value, trials, observed_s and seed describe the experiment.
+
+        detection_ms is the mean detection time (see also _p50, _p95, _p99 and _max). undetected
+        counts the trials in which the crashed node was still trusted at the horizon. They count
+        with the horizon, and a column such as detection_at_least or detection_p95_at_least marks
+        the values that are then only lower bounds.
+
+        mistakes counts false alarms, and mistakes_per_s is their rate (1 / T_MR).
+        exact_mistakes_per_s is the closed form for NFD-S, or NaN where that does not apply.
+        recurrence_ms is the mean T_MR and duration_ms the mean T_M; without mistakes they are inf
+        and NaN. accuracy (P_A) is the fraction of time during which the detector was right.
+
+        Columns with _low and _high hold 95% confidence limits. For duration and accuracy, these are
+        NaN if there were fewer than five mistakes.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -300,38 +251,61 @@ def detector_curve(
                     name,
                     value,
                     {n: point.column(n) for n in point.measures},
-                    experiment.observe_ms,
+                    float(experiment.observe_ms),
                     horizon_ms,
                 ),
+                "exact_mistakes_per_s": _nfd_s_rate(link, nodes, interval, value)
+                if name == "nfd_s"
+                else math.nan,
                 "seed": seed,
             }
             for value, point in zip(tried, found, strict=True)
         ]
-    return DetectorCurve(
-        figures=pd.DataFrame(lines),
-        network=link,
-        machine=nodes,
-        heartbeat_interval_ms=interval,
-        seed=seed,
+    curve = pd.DataFrame(lines)
+    delay, loss = describe_links(links_between(link.to_config(), [(1, 2), (2, 1)]))
+    curve.attrs["caption"] = (
+        f"heartbeat {interval:g} ms, {delay}, {loss or '0 % loss'}; "
+        f"{counted(trials, 'trial')} of {experiment.observe_ms / 1000:g} s, seed {seed}"
     )
+    return curve
 
 
 @explained
 def plot_detector_curve(
-    curve: DetectorCurve | None = None, *, ax: Axes | None = None, size: Size | None = None
+    curve: pd.DataFrame, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Plots the false alarm rate against the detection time, on logarithmic axes.
+    """Draws the mean detection time against the mistakes per second, as `Tradeoff.plot` does.
 
     The best detectors are in the lower left.
 
     Args:
-        curve: The result of `detector_curve`. If omitted, it is measured with default settings.
+        curve: The result of `detector_curve`, or some of its rows.
         ax: The axes to draw on. By default a new figure is created.
-        size: The size of a new figure: "screen" (the default), "paper" (7 inches) or "slide".
+        size: The format of a new figure: "screen" (the default), "paper", "column" or "slide".
 
-    Returns:
-        The axes, with the mean detection time in ms on x, mistakes per second on y, and 95%
-        confidence intervals. Where no mistake occurred, a downward triangle marks the upper
-        confidence limit. The dashed line is the formula for NFD-S, where it applies.
+    Raises:
+        ValueError: ``curve`` is not such a table.
     """
-    return (detector_curve() if curve is None else curve).plot(ax=ax, size=size)
+    require("matplotlib")
+    from electionlab.plot.tradeoff import Mark, plot_tradeoff
+
+    if "exact_mistakes_per_s" not in getattr(curve, "columns", ()):
+        raise ValueError(f"curve={type(curve).__name__}: must be a table from detector_curve")
+    marks = []
+    for detector, rows in curve.groupby("detector", sort=False):
+        ends = " to ".join(f"{end:g}" for end in sorted({rows["value"].min(), rows["value"].max()}))
+        name = f"{detector}, {PARAMETERS[str(detector)]} {ends}"
+        for row in rows.sort_values("value").to_dict("records"):
+            # Where no mistake was seen, the exact rate may lie many powers of ten off the axis.
+            exact = row["exact_mistakes_per_s"] if row["mistakes"] else math.nan
+            marks.append(Mark(*estimates_of(row), colour=name, shape=name, other_rate=exact))
+    return plot_tradeoff(
+        marks,
+        x_label="mistakes per second (1 / T_MR)",
+        y_label="mean detection time of a crash (ms)",
+        title="Faster detection causes more false alarms",
+        caption=curve.attrs.get("caption"),
+        other_name="nfd_s, closed form",
+        ax=ax,
+        size=size,
+    )

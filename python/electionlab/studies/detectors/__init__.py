@@ -1,1 +1,0 @@
-"""Measures how fast and how accurate failure detectors are."""
