@@ -22,8 +22,8 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.sweeps.estimates import Estimate
 
-# A time above this multiple of the upper quartile is drawn as a bound, to leave room for the rest.
-_OUTLIER = 4
+# A figure with more marks than this is short of room.
+_MANY = 12
 _STAR: dict[str, Any] = {"marker": "*", "ms": 15, "mfc": "#FFC933", "mec": style.INK, "mew": 0.8}
 _OTHER: dict[str, Any] = {"marker": "d", "ms": 4.5, "mfc": "white", "mec": style.GREY, "mew": 0.8}
 # The colours of the crosses, one for each objection.
@@ -57,12 +57,12 @@ class Mark:
     @property
     def rate_is_upper_bound(self) -> bool:
         """Whether only the upper end of the rate is known, as when no event was seen."""
-        return self.rate.at_most or (self.rate.value == 0 and not self.rate.at_least)
+        return self.rate.at_most or self.rate.low <= 0
 
     @property
     def shown_rate(self) -> float:
         """The rate or its bound. It is inf if the rate is unknown."""
-        if math.isnan(self.rate.value) or (self.rate.value == 0 and self.rate.at_least):
+        if math.isnan(self.rate.value):
             return math.inf
         return self.rate.high if self.rate_is_upper_bound else self.rate.value
 
@@ -185,8 +185,10 @@ class _Chart:
         ax = self.ax
         times = [mark.time for mark in self.marks if math.isfinite(mark.time.value)]
         values = [t.value for t in times if not t.at_least] or [t.value for t in times] or [1.0]
-        usual = float(np.quantile(values, 0.75, method="nearest"))
-        most = _OUTLIER * max([usual, *(m.time.value for m in self.marks if m.is_best)])
+        # A time far above the usual ones is drawn as a bound, to leave room for the rest.
+        factor, level = (3, 0.5) if len(values) > _MANY else (4, 0.75)
+        usual = float(np.quantile(values, level, method="nearest"))
+        most = factor * max([usual, *(m.time.value for m in self.marks if m.is_best)])
         kept = [time for time in times if time.value <= most]
         ends = [end for t in kept for end in (t.low, t.value, t.high) if 0 <= end <= 1.5 * t.value]
         low, high = min(ends, default=0.0), max(ends, default=0.0) or 1.0
@@ -251,7 +253,9 @@ class _Chart:
                 ends = np.clip([self._x(mark, rate.low), rate.high], self.left, self.right)
                 self._line([(end, y) for end in ends], room.LINE, **bar)
         if mark.other_rate > self.floor:
-            self._line([place, (mark.other_rate, y)], room.LINE, color=style.LINK, ls=":", lw=0.8)
+            self._line(
+                [place, (mark.other_rate, y)], room.LINE / 5, color=style.LINK, ls=":", lw=0.8
+            )
             ax.plot(mark.other_rate, y, zorder=4, **self.symbols.setdefault(other_name, _OTHER))
         size = 5 if charts.is_narrow(ax) else 7
         look = {
@@ -276,7 +280,7 @@ class _Chart:
         name, step = {
             "left": ("at most", (-1, 0)),
             "right": ("at least", (1, 0)),
-            "up": ("at least this slow", (0, 1)),
+            "up": ("slower", (0, 1)),
         }[direction]
         thin = {"markeredgewidth": 0.9, "markersize": 20 if charts.is_narrow(self.ax) else 26}
         self.ax.plot(
@@ -320,7 +324,7 @@ class _Chart:
                 free.take_symbols([(mark.other_rate, y)], 2)
         # Along a line with many marks, some labels are enough to tell the others.
         is_line = joined and len(self.colours) == 1
-        step = math.ceil(len(self.marks) / (8 if charts.is_narrow(ax) else 12)) if is_line else 1
+        step = math.ceil(len(self.marks) / (8 if charts.is_narrow(ax) else _MANY)) if is_line else 1
         others = [mark for mark in self.marks[::step] if not (mark.is_best or mark.shape)]
         for mark in [*(mark for mark in self.marks if mark.is_best), *others]:
             if mark.label:
@@ -355,7 +359,7 @@ class _Chart:
                 # An upright line would look like an interval.
                 spots = [spot for spot in spots[:-2] if is_clear(spot)]
             else:
-                spots = [spot for spot in spots if clearance(spot) > near + 1]
+                spots = [spot for spot in spots if mark.is_best or clearance(spot) > near + 1]
             places = [(x, y, 0.0) for x, y in sorted(spots, key=clearance, reverse=True)]
             look = {"weight": weight, "color": colour, "gid": "label"}
             if free.write(text, places, crossing=crossing, size=size, **look):

@@ -111,6 +111,12 @@ def _milliseconds(ms: float) -> str:
     return f"{ms:,.0f}" if ms >= 100 else f"{ms:.3g}"
 
 
+def _but(best: Setting) -> str:
+    """Returns a clause about two leaders, which even the safest setting may have, or ""."""
+    share = best.split_brain.value if best.split_brain else 0
+    return f", but {100 * share:.3g} % of trials had two leaders" if share > 0 else ""
+
+
 @explained
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class Tradeoff:
@@ -159,7 +165,13 @@ class Tradeoff:
 
     def _rate_text(self, setting: Setting) -> str:
         show = functools.partial(rate, floor=negligible(self.tolerated_per_month))
-        return cell(setting.needless_per_month, show) if setting.needless_per_month.high else "0"
+        found = setting.needless_per_month
+        if found.at_most and found.low > self.tolerated_per_month:
+            # The verdict rests on the lower end.
+            return f"{show(found.low)} to {show(found.high)}"
+        if found.low <= 0:
+            found = dataclasses.replace(found, at_most=True)
+        return cell(found, show) if found.high else "0"
 
     def _named(self, settings: list[Setting]) -> str:
         more = [f"and {len(settings) - 3} more"] if len(settings) > 3 else []
@@ -171,7 +183,7 @@ class Tradeoff:
             what, unit = plot_text.statistic_of(self.measure, self.statistic)
             return (
                 f"The fastest acceptable setting is {self.label(best)}. Its {what} is "
-                f"{best.failover_ms.text(unit)}, and it stays within {goal}."
+                f"{best.failover_ms.text(unit)}, and it stays within {goal}{_but(best)}."
             )
         undecided = self._with_verdict(UNDECIDED)
         if not (rest := undecided or self._with_verdict(TOO_MANY)):
@@ -233,6 +245,7 @@ class Tradeoff:
         Bars are 95% confidence intervals. An arrow marks a bound, or a failover that is too slow
         for the axis. Settings that no limit would make acceptable are crossed out. In a large grid,
         colours and symbols replace the labels. Labels for which there is no room are left out.
+        Negligible rates share a strip at the left, in which the horizontal place means nothing.
 
         Args:
             ax: Axes to draw on, or None for a new figure.
@@ -248,16 +261,20 @@ class Tradeoff:
         if best:
             title = (
                 f"Fastest acceptable: {self.label(best)},\n"
-                f"with a {what} of {best.failover_ms.text(unit)}"
+                f"with a {what} of {best.failover_ms.text(unit)}{_but(best)}"
             )
         columns = plot_text.value_columns(self.sweep)
         columns = {name: cells for name, cells in columns.items() if len(set(cells)) > 1} or columns
+        labels = [" / ".join(cells) for cells in zip(*columns.values(), strict=True)] or [""]
+        if all(map(str.isdigit, labels)):
+            # A bare number could be taken for a rate.
+            labels = [f"{label} {plot_text.parameter(*columns)[1]}".rstrip() for label in labels]
         colours, shapes = plot_text.grid_names(self.sweep, len(COLOURS))
         marks = [
             Mark(
                 one.failover_ms,
                 one.needless_per_month,
-                label=" / ".join(cells[k] for cells in columns.values()),
+                label=labels[k],
                 colour=colours[k] if colours else "",
                 shape=shapes[k] if shapes and len(shapes) > _MAX_LABELS else "",
                 objection=ruled_out(one),

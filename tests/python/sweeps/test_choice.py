@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 from collections.abc import Iterator
 from math import inf, nan
@@ -67,6 +68,18 @@ def test_the_text_names_the_settings_that_may_be_as_good_as_the_best() -> None:
     named = [k for k, one in enumerate(result.settings) if result.label(one) in text]
     assert named == [4, 5, 6, 7, 8]
     assert "&lt;note&gt;" in result._repr_html_()
+
+
+def test_a_bound_that_is_rejected_for_its_lower_end_shows_that_end() -> None:
+    assert "12 to 140" in str(made((about(100), Estimate(99, 12, 140, 9, 0, at_most=True), "")))
+
+
+def test_the_answer_and_the_title_admit_that_the_best_has_two_leaders() -> None:
+    result = made((about(100), about(0), ""))
+    unsafe = dataclasses.replace(result.settings[0], split_brain=about(0.37))
+    result = dataclasses.replace(result, settings=(unsafe,))
+    assert "37" in str(result).split("\n\n")[0]
+    assert "37" in result.plot(ax=plt.figure().add_subplot()).get_title("left")
 
 
 def test_a_rate_above_a_tiny_limit_is_not_shown_as_negligible() -> None:
