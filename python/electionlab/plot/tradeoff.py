@@ -258,7 +258,7 @@ class _Chart:
             )
             ax.plot(mark.other_rate, y, zorder=4, **self.symbols.setdefault(other_name, _OTHER))
         size = 5 if charts.is_narrow(ax) else 7
-        look = {
+        look: dict[str, Any] = {
             "marker": self.shapes[mark.shape],
             "ms": size,
             "color": colour,

@@ -77,7 +77,7 @@ def choose(settings: Iterable[Setting], tolerated: float, *, tie: float = 0.0) -
     fastest = min((one.failover_ms.value for one in acceptable), default=0)
     return min(
         (one for one in acceptable if one.failover_ms.value <= (1 + tie) * fastest),
-        key=lambda one: max(one.needless_per_month.high, negligible(tolerated)),
+        key=lambda one: max(one.needless_per_month.high, NEGLIGIBLE),
         default=None,
     )
 
