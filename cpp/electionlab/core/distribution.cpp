@@ -4,6 +4,8 @@
 #include <array>
 #include <bit>
 #include <cmath>
+#include <map>
+#include <mutex>
 #include <string>
 
 #include "electionlab/core/errors.h"
@@ -44,6 +46,67 @@ double positive_shape(Reader& in, std::string_view key) {
     return shape;
 }
 
+// A configuration is copied, hashed and sent to workers many times, which is slow with a list of
+// thousands of measurements. So a longer list than this is written as one text, "gaps_ns". It holds
+// the distance of each quantile from the one before it (or from 0), separated by spaces.
+constexpr std::size_t max_listed_quantiles = 10;
+
+std::string write_gaps(const std::vector<Duration>& quantiles) {
+    std::string text;
+    Duration before;
+    for (const Duration quantile : quantiles) {
+        text += std::to_string(quantile.ns - before.ns);
+        text += ' ';
+        before = quantile;
+    }
+    text.pop_back();
+    return text;
+}
+
+std::vector<Duration> read_gaps(const std::string& text, const std::string& name) {
+    const auto require = [&](bool good) {
+        if (!good) {
+            invalid(name, "...",
+                    "must be two or more whole numbers with a space between them, whose sum is at "
+                    "most 1e15");
+        }
+    };
+    std::vector<Duration> quantiles;
+    std::int64_t sum = 0;
+    for (std::size_t at = 0; at <= text.size(); ++at) {
+        std::int64_t gap = 0;
+        do {
+            require(text[at] >= '0' && text[at] <= '9');
+            gap = 10 * gap + (text[at] - '0');
+            require(sum + gap <= longest_duration.ns);
+        } while (++at < text.size() && text[at] != ' ');
+        sum += gap;
+        quantiles.push_back(Duration{sum});
+    }
+    require(quantiles.size() >= 2);
+    return quantiles;
+}
+
+// Returns `read()`, or its earlier result for the same text. Each batch of trials parses its
+// configuration again, and so does each repair of a link.
+template <class Read>
+Distribution cached(const std::string& text, const Read& read) {
+    constexpr std::size_t max_bytes = 64'000'000;
+    static std::mutex mutex;
+    static auto* const kept = new std::map<std::string, Distribution>;
+    static std::size_t bytes = 0;
+    const std::lock_guard lock(mutex);
+    if (const auto found = kept->find(text); found != kept->end()) {
+        return found->second;
+    }
+    if (bytes > max_bytes) {
+        kept->clear();
+        bytes = 0;
+    }
+    bytes += 1000 + 4 * text.size();  // About what an entry and its table need.
+    return kept->emplace(text, read()).first->second;
+}
+
 }  // namespace
 
 struct Distribution::Table {
@@ -59,8 +122,12 @@ struct Distribution::Table {
     // interpolation is accurate in that cell.
     std::vector<double> grid{};
     std::array<bool, cells> is_smooth{};
+    // The text that `quantiles` was read from, if any.
+    std::string gaps{};
 
-    bool operator==(const Table&) const = default;
+    bool operator==(const Table& other) const {
+        return quantiles == other.quantiles && percents == other.percents && grid == other.grid;
+    }
 };
 
 Duration duration_from_ms(const Value& value, std::string_view name) {
@@ -318,6 +385,10 @@ Value Distribution::to_value() const {
         add("ms", min_.to_ms());
         return dict;
     }
+    if (kind_ == Kind::empirical && table_->quantiles.size() > max_listed_quantiles) {
+        add("gaps_ns", table_->gaps.empty() ? write_gaps(table_->quantiles) : table_->gaps);
+        return dict;
+    }
     if (kind_ == Kind::empirical) {
         Value::List list;
         for (const Duration q : table_->quantiles) {
@@ -366,6 +437,12 @@ Value Distribution::to_value() const {
 }
 
 Distribution Distribution::from_value(const Value& value, std::string_view name) {
+    if (const auto* list = value.get_if<Value::List>();
+        list != nullptr && list->size() > max_listed_quantiles) {
+        invalid(std::string(name), "[...]",
+                "must be one number, a pair (min, max) or a distribution; for measurements, write "
+                "el.delays.empirical(samples_ms)");
+    }
     if (value.get_if<Value::Dict>() == nullptr) {
         const DurationRange range = range_from_ms(value, name);
         return uniform(range.min, range.max);
@@ -399,6 +476,15 @@ Distribution Distribution::from_value(const Value& value, std::string_view name)
     } else if (kind == "hyperexponential") {
         const Duration mean = duration("mean_ms"), tail = duration("tail_mean_ms");
         result = hyperexponential(mean, tail, in.number("tail_probability", 0.5, 0, 1), min());
+    } else if (kind == "empirical" && in.has("gaps_ns")) {
+        const std::string gaps = in.text("gaps_ns", "");
+        result = cached(gaps, [&] {
+            Table table{read_gaps(gaps, in.name("gaps_ns"))};
+            table.gaps = gaps;
+            Distribution read = empirical(table.quantiles);
+            read.table_ = std::make_shared<const Table>(std::move(table));
+            return read;
+        });
     } else if (kind == "empirical") {
         std::vector<Duration> quantiles;
         const Value& list = in.take("quantiles_ms");

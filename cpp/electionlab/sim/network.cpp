@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <map>
 #include <string>
 
 #include "electionlab/core/errors.h"
@@ -214,18 +215,22 @@ Network Network::from_value(const Value& value, const ActionScope& scope) {
     if (list == nullptr) {
         invalid("network.links", show(*links), "must be a list");
     }
+    // `set` is fast only at the end of the list, so the links are put in order first.
+    std::vector<Link> settings;
+    std::map<std::pair<NodeId, NodeId>, std::size_t> ordered;
     for (const Value& entry : *list) {
         Reader in(entry, "network.links");
         const auto senders = nodes_from_value(in.take("from"), scope, in.name("sender"));
         const auto receivers = nodes_from_value(in.take("to"), scope, in.name("receiver"));
-        const Link link =
-            Link::from_value(in.take("link"), network.everywhere_, "network.links.link");
+        settings.push_back(
+            Link::from_value(in.take("link"), network.everywhere_, "network.links.link"));
         in.finish();
         bool any = false;
         for (const NodeId from : senders) {
             for (const NodeId to : receivers) {
                 if (from != to) {
-                    network.set(from, to, link);
+                    Watchdog::poll();
+                    ordered[{from, to}] = settings.size() - 1;
                     any = true;
                 }
             }
@@ -233,6 +238,10 @@ Network Network::from_value(const Value& value, const ActionScope& scope) {
         if (!any) {
             invalid("network.links", show(entry), "must be between two different nodes");
         }
+    }
+    network.exceptions_.reserve(ordered.size());
+    for (const auto& [ends, index] : ordered) {
+        network.set(ends.first, ends.second, settings[index]);
     }
     return network;
 }
