@@ -6,6 +6,8 @@ The exit code is 1 unless, in each row of the summary, 90 % of the answers overl
 of the count, and no plain value is wrong by more than a factor of 3. A value is plain if it has no
 warning and is not a bound. A refusal counts as an answer that does not overlap.
 
+Two in five draws have a histogram, samples or percentiles with outliers, on links, disks or timers.
+
 Elections are counted in runs much shorter than a month. If timeouts grow for ever, as in Omega,
 this overstates the rate of a month, so such a case can expose an estimate but not confirm it.
 """
@@ -128,6 +130,28 @@ def draw_protocol(rng: Random) -> tuple[Any, dict[str, Any]]:
     return rng.choice([el.Raft, el.Raft, el.RaftLog])(nodes, **options), {}
 
 
+def draw_measured(rng: Random, usual_ms: float, outlier_ms: float, share: float) -> delays.Delay:
+    """Draws a histogram, samples or percentiles, of which about ``share`` are outliers."""
+    kind, total = rng.random(), max(round(2 / share), 200)
+    if kind < 0.4:
+        usual = {usual_ms: total // 2, 2 * usual_ms: total * 9 // 10, 4 * usual_ms: total - 2}
+        return delays.histogram(usual | {outlier_ms: total - 2, 2 * outlier_ms: total})
+    if kind < 0.8:
+        samples = delays.lognormal(usual_ms, 0.4).sample_ms(total, seed=rng.getrandbits(60))
+        return delays.empirical([outlier_ms, 2 * outlier_ms, *samples[2:]])
+    return delays.percentiles({50: usual_ms, 90: 2 * usual_ms, 100 - 200 / total: outlier_ms})
+
+
+def with_measured(rng: Random, setup: dict[str, Any], delay: delays.Delay) -> dict[str, Any]:
+    """Gives a measured delay to the links, the disks or the timers."""
+    name = rng.choice(["one_way_delay_ms", "round_trip_ms", "write_delay_ms", "timer_lateness_ms"])
+    given: dict[str, Any] = {name: delay}
+    if hasattr(el.Machine, name):
+        return setup | {"machine": el.Machine(**given)}
+    given = {"one_way_delay_ms": None, "round_trip_ms": None, "fifo": rng.random() < 0.5} | given
+    return setup | {"network": dataclasses.replace(setup["network"], **given)}
+
+
 def draw_setup(rng: Random, protocol: Any, typical_ms: float, loss: float) -> dict[str, Any]:
     """Draws links and machines for a protocol whose failover takes about ``typical_ms``."""
     delay_ms = min(round(typical_ms * log_uniform(rng, 0.004, 0.05), 1), 80)
@@ -151,6 +175,9 @@ def draw_setup(rng: Random, protocol: Any, typical_ms: float, loss: float) -> di
         stall: dict[str, Any] = {rng.choice(["write_delay_ms", "timer_lateness_ms"]): heavy}
         machine = el.Machine(**stall)
         setup.update({"machine": machine} if rng.random() < 0.7 else {"machines": {2: machine}})
+    if rng.random() < 0.4:
+        outlier_ms, share = typical_ms * log_uniform(rng, 0.5, 20), log_uniform(rng, 2e-5, 2e-3)
+        return with_measured(rng, setup, draw_measured(rng, delay_ms, outlier_ms, share))
     return setup
 
 
@@ -184,7 +211,7 @@ def count_tail(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> C
 
 
 def count_rare_cause(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> Case | None:
-    """Like `count_tail`, but one rare fault or held message causes most of the long failovers.
+    """Like `count_tail`, but one rare fault, held message or outlier causes most long failovers.
 
     This is the hardest case for splitting, and rates that are drawn blindly seldom produce it.
     """
@@ -195,8 +222,13 @@ def count_rare_cause(rng: Random, protocol: Any, warm_up: Any, typical_ms: float
     if math.isinf(above_ms):
         return None
     fault, lasting_ms = rng.choice([*FAULTS, None, None]), (above_ms, 2 * above_ms)
+    is_outlier, outlier_seed = rng.random() < 0.4, rng.getrandbits(60)
 
     def with_cause(chance: float) -> dict[str, Any]:
+        if is_outlier:
+            same = Random(outlier_seed)
+            delay = draw_measured(same, min(typical_ms / 100, 80), above_ms, chance / 2)
+            return with_measured(same, base, delay)
         if fault is None:
             held = {"reorder_probability": chance, "reorder_delay_ms": lasting_ms}
             return base | {"network": dataclasses.replace(setup["network"], **held)}
@@ -295,7 +327,7 @@ def summarize(rows: dict[str, list[Verdict]]) -> bool:
     """Prints a Markdown table, and returns whether each row meets the goals."""
     print("\n| estimator | cases | overlap | plain | worst factor | bounds | warned | refused |")
     print("|---|--:|--:|--:|--:|--:|--:|--:|")
-    met = True
+    met, criteria = True, []
     for name, row in rows.items():
         overlap = sum(each.overlaps for each in row) / len(row)
         factors = [each.factor for each in row if each.factor is not None]
@@ -304,7 +336,14 @@ def summarize(rows: dict[str, list[Verdict]]) -> bool:
             f"| {max(factors, default=math.nan):.2f} | {sum(each.bound for each in row)} "
             f"| {sum(each.warned for each in row)} | {sum(each.refused for each in row)} |"
         )
-        met &= overlap >= MIN_OVERLAP and not any(each.far_off for each in row)
+        overlaps, is_near = overlap >= MIN_OVERLAP, not any(each.far_off for each in row)
+        criteria.append(
+            f"{name}: at least {100 * MIN_OVERLAP:.0f} % overlap the count: "
+            f"{'yes' if overlaps else 'NO'}; no plain value is wrong by more than a factor of "
+            f"{MAX_FACTOR}: {'yes' if is_near else 'NO'}"
+        )
+        met &= overlaps and is_near
+    print("", *criteria, sep="\n")
     return met
 
 
