@@ -17,7 +17,7 @@ from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, checked_label, label_of
 from electionlab._util.validation import is_real, real_number
-from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential
+from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential, printable
 from electionlab.model.network import Link, Network, plain
 from electionlab.protocols.catalog import given_options
 
@@ -126,7 +126,7 @@ def _format_action(action: Mapping[str, Any]) -> str:
     elif kind == "set_state":
         parts = [repr(given["node"]), *_format_fields(given["fields"])]
     elif kind == "set_options":
-        parts = [repr(given["node"]), *_format_fields(given["options"])]
+        parts = [repr(given["node"]), *_format_fields(printable(given["options"]))]
     elif kind == "command":
         arguments = _format_fields(given.get("fields", {}))
         parts = [repr(given["node"]), repr(given["command"]), *arguments]

@@ -129,6 +129,25 @@ std::string Value::to_json() const {
     return out;
 }
 
+// Leaves out the thousands of measurements that an empirical `Distribution` may hold.
+static Value without_samples(const Value& value) {
+    if (const auto* list = value.get_if<Value::List>()) {
+        Value::List items;
+        for (const Value& item : *list) {
+            items.push_back(without_samples(item));
+        }
+        return items;
+    }
+    if (const auto* dict = value.get_if<Value::Dict>()) {
+        Value::Dict items;
+        for (const auto& [name, item] : *dict) {
+            items.emplace_back(name, name == "gaps_ns" ? Value("...") : without_samples(item));
+        }
+        return items;
+    }
+    return value;
+}
+
 std::string show(const Value& value) {
     if (const auto* text = value.get_if<std::string>()) {
         return "'" + *text + "'";
@@ -136,12 +155,13 @@ std::string show(const Value& value) {
     if (const auto* d = value.get_if<double>(); d != nullptr && !std::isfinite(*d)) {
         return std::isnan(*d) ? "nan" : *d < 0 ? "-inf" : "inf";
     }
-    return value.is_null() ? "None" : value.to_json();
+    return value.is_null() ? "None" : without_samples(value).to_json();
 }
 
 std::string in_words(const Value& dict) {
     std::string out;
-    for (const auto& [name, value] : *dict.get_if<Value::Dict>()) {
+    const Value shown = without_samples(dict);
+    for (const auto& [name, value] : *shown.get_if<Value::Dict>()) {
         out += out.empty() ? "" : ", ";
         out += name + " ";
         if (value.get_if<Value::Dict>() != nullptr) {

@@ -27,18 +27,26 @@ def is_table(value: Any) -> bool:
     return getattr(value, "ndim", 0) > 1
 
 
-def one_way_delay(setting: str, time: Any, place: str = "") -> Any:
+def _checked(name: str, time: Any) -> Delay:
+    return Delay(
+        _core.check_distribution(dict(time.spec) if isinstance(time, Delay) else time, name)
+    )
+
+
+def one_way_delay(setting: str, time: Any, jitter: Any = None, place: str = "") -> Any:
     """Validates a value of "one_way_delay_ms" or "round_trip_ms", and returns the one-way delay."""
-    given = dict(time.spec) if isinstance(time, Delay) else time
-    _core.check_distribution(given, setting + place)
-    if setting == "one_way_delay_ms":
-        return given
-    if isinstance(given, Mapping):
-        raise ValueError(
-            f"{setting}{place}={time!r}: must be a number or a (min, max) pair; each direction "
-            "draws its own delay, so pass a distribution as one_way_delay_ms"
-        )
-    return given / 2 if is_real(given) else [end / 2 for end in given]
+    delay, is_one_way = _checked(setting + place, time), setting == "one_way_delay_ms"
+    if jitter is None and is_one_way:
+        return time
+    if jitter is None and not isinstance(time, (Delay, Mapping)):
+        return time / 2 if is_real(time) else [end / 2 for end in time]
+    from electionlab.model.survival import one_way_of, shifted  # It imports NumPy.
+
+    if jitter is None:
+        return one_way_of(delay)
+    if not is_real(time):
+        raise ValueError(f"{setting}{place}={time!r}: must be one number if jitter_ms is given")
+    return shifted(_checked("jitter_ms", jitter), float(time if is_one_way else time / 2))
 
 
 def _rows_of_frame(setting: str, frame: Any) -> Any:
@@ -64,7 +72,7 @@ def read_table(setting: str, given: Any) -> dict[Label, dict[Label, Any]]:
         cells = table[checked_label(f"{setting}: row", sender)] = {}
         for receiver, time in row.items():
             if time is not None and not (isinstance(time, float) and math.isnan(time)):
-                one_way_delay(setting, time, f"[{sender!r}][{receiver!r}]")
+                _checked(f"{setting}[{sender!r}][{receiver!r}]", time)
                 cells[checked_label(f"{setting}[{sender!r}]: column", receiver)] = time
     return table
 
@@ -79,23 +87,28 @@ def names_in(table: DelayTable) -> dict[Label, str]:
 
 
 def link_delays(
-    setting: str, table: DelayTable, regions: Mapping[Label, Label] | None
-) -> dict[tuple[Label, Label], Any]:
-    """Returns the one-way delay for each sender and receiver."""
+    setting: str, table: DelayTable, regions: Mapping[Label, Label] | None, jitter: Any
+) -> dict[tuple[tuple[Label, ...], tuple[Label, ...]], Any]:
+    """Returns the one-way delay from the nodes of each region to those of each region."""
     names = list(names_in(table))
     regions = {name: name for name in names} if regions is None else regions
     for node, region in regions.items():
         if region not in names:
             raise no_such(f"regions[{node!r}]", region, names)
-    delays = {}
     # A sweep derives its seeds from the links, so the order of the rows must not matter.
-    for sender, receiver in itertools.permutations(sorted(regions, key=repr), 2):
-        a, b = regions[sender], regions[receiver]
-        time = table.get(a, {}).get(b, table.get(b, {}).get(a))
+    nodes: dict[Label, list[Label]] = {}
+    for node in sorted(regions, key=repr):
+        nodes.setdefault(regions[node], []).append(node)
+    delays = {}
+    for a, b in itertools.product(nodes, repeat=2):
+        sender, receiver = nodes[a][0], nodes[b][-1]
+        if sender == receiver:
+            continue
+        time, place = table.get(a, {}).get(b, table.get(b, {}).get(a)), f"[{a!r}][{b!r}]"
         if time is None:
             raise ValueError(
-                f"{setting}[{a!r}][{b!r}]: is missing, so the nodes {sender!r} and {receiver!r} "
+                f"{setting}{place}: is missing, so the nodes {sender!r} and {receiver!r} "
                 f"have no delay in either direction; the table names {names}"
             )
-        delays[sender, receiver] = one_way_delay(setting, time)
+        delays[tuple(nodes[a]), tuple(nodes[b])] = one_way_delay(setting, time, jitter, place)
     return delays

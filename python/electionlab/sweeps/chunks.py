@@ -7,6 +7,7 @@ number.
 from __future__ import annotations
 
 import dataclasses
+import functools
 import math
 import pickle
 import time
@@ -183,6 +184,14 @@ class Progress:
         if at < self.target:
             self.open_ranges.append((at, self.target - at))
 
+    @functools.cached_property
+    def _setup_s(self) -> float:
+        """The time that a batch needs before its first trial, which grows with the links."""
+        work, started = self.point.work, time.perf_counter()
+        if work is not None and work.function is None:
+            work.run(seed=0, first=0, trials=0)
+        return time.perf_counter() - started
+
     def take(self, wanted_s: float) -> tuple[int, int]:
         """Reserves a batch of trials that should take about ``wanted_s`` seconds to run.
 
@@ -191,7 +200,9 @@ class Progress:
         first, left = self.open_ranges.pop(0)
         played = self.point.work is not None and self.point.work.function is not None
         limit = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
-        if self.seconds_per_trial > 0:
+        if min(left, limit) * self.seconds_per_trial > wanted_s:
+            # Fewer trials do not shorten the setup, so it must remain a small part of a batch.
+            wanted_s = max(wanted_s, 5 * self._setup_s)
             limit = min(limit, max(1, int(wanted_s / self.seconds_per_trial)))
         count = min(left, limit, MAX_TRIALS)
         if left - count < count // 4:

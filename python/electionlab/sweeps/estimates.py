@@ -73,7 +73,8 @@ class Estimate:
         at_least: Whether ``value`` is only a lower bound, because of censored trials. Then ``high``
             is inf, unless the finished trials limit the statistic, as they limit a share.
         warning: None, or a sentence that says why the estimate needs care.
-        at_most: Whether ``value`` is only an upper bound. This happens only for a difference.
+        at_most: Whether ``value`` is only an upper bound. That happens if a rare event was not
+            seen or could only be bounded, or if a lower bound was subtracted in a difference.
         violated: How many trials of the sweep's point violated an invariant. It is None if the
             estimate does not come from a `Sweep`.
     """

@@ -8,12 +8,9 @@
 from __future__ import annotations
 
 import dataclasses
-import functools
 import itertools
 import math
-from collections.abc import Callable, Mapping, Sequence
-from statistics import NormalDist
-from typing import Any
+from collections.abc import Sequence
 
 import numpy as np
 import numpy.typing as npt
@@ -25,6 +22,7 @@ from electionlab._util.optional import require
 from electionlab._util.validation import milliseconds, real_number, truth, whole_number
 from electionlab.delays import Delay, DelayLike
 from electionlab.model.network import plain
+from electionlab.model.survival import survival
 
 Array = npt.NDArray[np.float64]
 
@@ -126,81 +124,6 @@ def phi(
     return float(level) if np.ndim(level) == 0 else np.asarray(level)
 
 
-def _normal_tail(score: Array) -> Array:
-    return np.asarray(np.vectorize(math.erfc, otypes=[float])(score / math.sqrt(2)) / 2)
-
-
-def _safe_log(x: npt.ArrayLike) -> Array:
-    return np.asarray(np.log(np.maximum(x, 1e-300)))
-
-
-def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Array]:
-    scores = np.array([NormalDist().inv_cdf(percent / 100) for percent, _ in pairs])
-    logs = _safe_log([time for _, time in pairs])
-    sigmas = np.diff(logs) / np.diff(scores)
-
-    def tail(x: Array) -> Array:
-        piece = np.searchsorted(logs[1:-1], _safe_log(x), side="right")
-        beyond, sigma = _safe_log(x) - logs[piece], sigmas[piece]
-        smooth = _normal_tail(scores[piece] + beyond / np.maximum(sigma, 1e-100))
-        return np.where(sigma > 0, smooth, beyond < 0)
-
-    return tail
-
-
-def _survival_of_samples(ordered: Array) -> Callable[[Array], Array]:
-    gaps = ordered.size - 1
-
-    def tail(x: Array) -> Array:
-        # Each gap between two neighbouring samples is equally likely, also if its width is 0.
-        end = np.clip(np.searchsorted(ordered, x, side="right"), 1, gaps)
-        width = np.maximum(ordered[end] - ordered[end - 1], 1e-100)
-        return np.asarray((gaps - end + np.clip((ordered[end] - x) / width, 0, 1)) / gaps)
-
-    return tail
-
-
-def _survival_from_minimum(spec: Mapping[str, Any], low: float, x: Array) -> Array:
-    """Returns P(delay > x) of a formula, for values of x from its minimum ``low`` on."""
-    kind, late = spec["kind"], np.maximum(x - low, 0.0)
-    never = np.zeros_like(late)
-    if kind == "uniform" and spec["max_ms"] > low:
-        return np.asarray(np.maximum(spec["max_ms"] - x, 0.0) / (spec["max_ms"] - low))
-    if kind in ("exponential", "hyperexponential"):
-        rare = spec.get("tail_probability", 0.0)
-        parts = (1 - rare, spec["mean_ms"]), (rare, spec.get("tail_mean_ms"))
-        return np.asarray(sum((p * np.exp(-late / mean) for p, mean in parts if mean), never))
-    if kind == "normal":
-        mean, deviation = spec["mean_ms"], spec["deviation_ms"]
-        return _normal_tail((x - mean) / deviation) if deviation else np.where(x < mean, 1.0, 0.0)
-    if kind == "lognormal" and spec["median_ms"]:
-        return _normal_tail(_safe_log(late / spec["median_ms"]) / spec["sigma"])
-    if kind == "pareto" and spec["scale_ms"]:
-        return np.asarray((1 + late / spec["scale_ms"]) ** -spec["shape"])
-    return never
-
-
-def survival(delay: Delay) -> tuple[Callable[[Array], Array], Array]:
-    """Returns the survival function P(delay > x), and the values of x where it is not smooth.
-
-    All times are in ms.
-    """
-    spec = delay.spec
-    low = spec.get("min_ms", spec.get("ms", 0.0))
-    if spec["kind"] == "empirical":
-        corners = np.asarray(spec["quantiles_ms"], dtype=np.float64)
-        low, tail = corners[0], _survival_of_samples(corners)
-    elif spec["kind"] == "percentiles":
-        corners = np.array([low, *(time for _, time in spec["times_ms"])])
-        tail = _survival_of_percentiles(spec["times_ms"])
-    else:
-        corners = np.array([low, spec.get("max_ms", low)], dtype=np.float64)
-        if spec["kind"] == "lognormal":
-            corners[1] += spec["median_ms"] * math.exp(-4 * spec["sigma"])
-        tail = functools.partial(_survival_from_minimum, spec, low)
-    return lambda x: np.where(x < low, 1.0, tail(x)), corners
-
-
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class NfdQuality:
@@ -288,7 +211,10 @@ def nfd_s_quality(
     u_0 = float(u(np.zeros(1))[0])
     p_s = q_0 * u_0
     cuts = {0.0, eta, *(c - s for c in (*corners, 0.0) for s in shifts if 0 < c - s < eta)}
-    cuts |= {start + (eta - start) * 2.0**-i for start in cuts for i in range(1, 20) if start < eta}
+    if delay.spec["kind"] != "empirical":  # Between samples, u is a polynomial.
+        cuts |= {
+            start + (eta - start) * 2.0**-i for start in cuts for i in range(1, 20) if start < eta
+        }
     nodes, weights = np.polynomial.legendre.leggauss(24)
     area = 0.0
     for low, high in itertools.pairwise(sorted(cuts)):

@@ -11,8 +11,8 @@ import numpy as np
 
 from electionlab.actions import Action
 from electionlab.delays import Delay
+from electionlab.model.survival import survival
 from electionlab.sweeps.estimates import Estimate
-from electionlab.sweeps.formulas import survival
 from electionlab.sweeps.points import Work
 
 #: Roughly how many messages, writes or steps a failover waits for.

@@ -502,7 +502,8 @@ def _reliability_warning(
         found.append(
             "the value is only a lower bound, because splitting misses rare single events that may "
             f"cause more long failovers: {' or '.join(missed)}. The interval ends at the bound "
-            "from plain trials, and the guide for research shows how to estimate such a cause"
+            "from plain trials. To narrow it, count more trials with el.sweep(...) and the "
+            f"statistic el.sweeps.above({above_ms:g}); a probability p needs about 10 / p trials"
         )
     elif error > goal:
         found.append(

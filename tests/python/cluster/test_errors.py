@@ -381,10 +381,10 @@ def test_refused_calls_change_nothing(
         (lambda: el.delays.lognormal(1, -1), "lognormal.sigma=-1"),
         (lambda: el.delays.pareto(1, 0), "pareto.shape=0.0: must be above 0"),
         (lambda: el.delays.hyperexponential(1, 2, 3), "tail_probability=3"),
-        (lambda: el.delays.empirical([]), "quantiles_ms=.*two or more ascending"),
-        (lambda: el.delays.empirical([3, 1]), "quantiles_ms=.*two or more ascending"),
-        (lambda: el.delays.empirical(5), "quantiles_ms=5: must be a list"),  # type: ignore[arg-type]
-        (lambda: el.delays.empirical("12"), "quantiles_ms='12': must be a list"),  # type: ignore[arg-type]
+        (lambda: el.delays.empirical([]), "samples_ms=.*two or more"),
+        (lambda: el.delays.empirical([3, -1]), r"samples_ms\[1\]=-1"),
+        (lambda: el.delays.empirical(5), "samples_ms=5: must be a list"),  # type: ignore[arg-type]
+        (lambda: el.delays.empirical("12"), "samples_ms='12': must be a list"),  # type: ignore[arg-type]
         (lambda: el.delays.normal(1, 1).sample_ms(-1), "size=-1"),
         (lambda: el.delays.normal(1, 1).sample_ms(1.5), "size=1.5"),  # type: ignore[arg-type]
         (lambda: el.delays.normal(1, 1).sample_ms(10**15), "size=1000000000000000"),

@@ -18,8 +18,8 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab import _core
 from electionlab.cli import app
+from electionlab.model.survival import survival
 from electionlab.studies.detectors import DEFAULT_VALUES, PARAMETERS, detector_curve, estimates_of
-from electionlab.sweeps.formulas import survival
 
 DELAYS: dict[str, el.delays.Delay] = {
     "constant": el.delays.Delay(_core.check_distribution(20.0, "delay")),

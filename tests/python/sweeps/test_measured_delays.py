@@ -2,15 +2,32 @@
 
 from __future__ import annotations
 
+import itertools
+from pathlib import Path
 from typing import Any
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import electionlab as el
 from electionlab import _core, delays
 from electionlab.model.network import plain
+from electionlab.sweeps.chunks import Progress
+from electionlab.sweeps.points import Base, make_points
 from electionlab.sweeps.rare_causes import chance_above
+from electionlab.tools.advise.conditions import Time
+
+SAMPLES = delays.lognormal(2, 1, min_ms=4).sample_ms(2000)
+PINGS = delays.empirical(SAMPLES)
+OUTLIERS = delays.histogram({4: 500, 8: 990, 500: 990, 1000: 1000})
+SHAPES = [PINGS, OUTLIERS, delays.percentiles({50: 8, 99: 60}), delays.lognormal(2, 1, min_ms=4)]
+
+
+def one_way_ms(seed: int = 0, **network: Any) -> Any:
+    return _core.draw_distribution(
+        el.Network(**network).to_config()["one_way_delay_ms"], 10**5, seed
+    )
 
 
 @pytest.mark.parametrize(
@@ -52,3 +69,89 @@ def test_tail_knows_of_the_outliers_in_a_histogram() -> None:
     with pytest.warns(el.types.UsageWarning, match="one_way_delay_ms"):
         found = el.sweeps.tail(el.Raft(3), 2000, network=network, particles=100, max_repetitions=16)
     assert found.high > 1.3e-6  # Three million plain trials give 2.7e-6 [1.4e-6, 5.3e-6].
+
+
+def test_samples_may_come_in_any_order_and_container() -> None:
+    for given in (sorted(SAMPLES), iter(SAMPLES), pd.Series(SAMPLES)[::-1]):
+        assert delays.empirical(given) == PINGS
+    assert PINGS._samples_ms().tolist() == sorted(SAMPLES)
+    assert delays.empirical(np.array([3, 1])) == delays.empirical([1.0, 3.0])
+    assert delays.histogram(pd.Series({1: 70, 2: 95})) == delays.histogram({1: 70, 2: 95})
+    with pytest.raises(ValueError, match=r"^samples_ms\[2000\]=nan"):
+        delays.empirical([*SAMPLES, np.nan])
+    with pytest.raises(ValueError, match=r"^round_trip_ms=\[\.\.\.\].*empirical"):
+        el.Network(round_trip_ms=SAMPLES)
+
+
+@pytest.mark.parametrize("text", ["", "1", "1 ", "1  2", "1 -2", "1 2.5", "1 " + "9" * 30, 5])
+def test_damaged_samples_from_a_file_are_refused(text: Any) -> None:
+    with pytest.raises(ValueError, match="gaps_ns"):
+        _core.check_distribution({"kind": "empirical", "gaps_ns": text}, "delay")
+
+
+@pytest.mark.parametrize("trip", SHAPES, ids=repr)
+def test_two_messages_have_the_mean_and_the_spikes_of_the_round_trip(trip: delays.Delay) -> None:
+    found = one_way_ms(1, round_trip_ms=trip) + one_way_ms(2, round_trip_ms=trip)
+    given = trip.sample_ms(10**5)
+    assert found.mean() == pytest.approx(given.mean(), rel=0.06)
+    assert np.quantile(found, [0.5, 0.997]) == pytest.approx(
+        np.quantile(given, [0.5, 0.997]), rel=0.1
+    )
+
+
+@pytest.mark.parametrize("jitter", [*SHAPES, 3, (1, 2), delays.normal(1, 2)], ids=repr)
+def test_jitter_is_added_to_half_of_the_round_trip(jitter: Any) -> None:
+    found = one_way_ms(round_trip_ms=60, jitter_ms=jitter)
+    # Only the few draws between two distant buckets of a histogram may differ by more.
+    assert np.isclose(found, 30 + one_way_ms(one_way_delay_ms=jitter), rtol=0.02).mean() > 0.999
+
+
+def test_a_table_has_one_entry_for_each_pair_of_regions_and_the_last_override_wins() -> None:
+    table, regions = {0: {0: 1, 1: 2}, 1: {0: 3, 1: 4}}, {n: n % 2 for n in range(1, 7)}
+    assert len(el.Network(one_way_delay_ms=table, regions=regions).to_config()["links"]) == 4
+    losses = {(1, 2): 0.1, ((1, 2, 3), (2, 3, 4)): 0.2, ((1, 3, 5), (2, 4, 6)): 0.3, (3, 4): 0.4}
+    links: Any = {ends: el.Link(loss_probability=loss) for ends, loss in losses.items()}
+    network = el.Network(one_way_delay_ms=table, regions=regions, links=links)
+    found = el.Cluster(el.Raft(6), network=network).config["network"]["links"]
+    for (a, b), entry in zip(itertools.permutations(regions, 2), found, strict=True):
+        own = [loss for (x, y), loss in losses.items() if a in np.ravel(x) and b in np.ravel(y)]
+        assert entry["link"]["loss_probability"] == [0, *own][-1]
+        assert entry["link"]["one_way_delay_ms"]["ms"] == table[a % 2][b % 2]
+
+
+def test_a_slow_setup_does_not_shrink_batches_to_one_trial() -> None:
+    progress = Progress(make_points(Base(el.Raft(3)), [{}], 0)[0], 0, 1000)
+    vars(progress).update(_setup_s=0.1, seconds_per_trial=0.101 / 16, last_trials=16)
+    progress.plan()
+    assert progress.take(0.04)[1] > 16
+
+
+def test_rare_outliers_do_not_lengthen_an_experiment() -> None:
+    def experiment(longest_ms: float) -> Any:
+        delay = delays.histogram({1: 5000, 5: 9999, longest_ms: 10_000})
+        network, disk = el.Network(one_way_delay_ms=delay), el.Machine(write_delay_ms=delay)
+        (point,) = make_points(Base(el.Raft(3), None, network, None, machines={1: disk}), [{}], 0)
+        return point.definition["experiment"]
+
+    assert experiment(1e6) == experiment(6)
+
+
+def test_advice_allows_for_longer_delays_than_the_longest_sample() -> None:
+    time = Time("fsync_ms", PINGS)
+    assert [time.median, time.p99] == pytest.approx(np.quantile(SAMPLES, [0.5, 0.99]), rel=0.05)
+    assert 0 < time.above(2 * SAMPLES.max()) < 1 / SAMPLES.size
+
+
+def test_samples_are_saved_but_not_printed(tmp_path: Path) -> None:
+    timeout, similar = delays.empirical(40 * SAMPLES), delays.empirical([1, *sorted(SAMPLES)[1:]])
+    raft, action = el.Raft(3, election_timeout_ms=timeout), el.actions.set_disk(1, PINGS)
+    cluster = el.Cluster(raft, network=el.Network(round_trip_ms=PINGS), seed=1)
+    cluster.set_options(1, candidate_timeout_ms=timeout)
+    cluster.trace.save(tmp_path / "run.jsonl")
+    assert el.Trace.load(tmp_path / "run.jsonl").replay().config == cluster.config
+    result = el.sweep(raft, {"machine.write_delay_ms": [PINGS, similar, timeout]}, trials=2)
+    result.to_parquet(tmp_path / "sweep.parquet")
+    labels = result.read_parquet(tmp_path / "sweep.parquet").to_frame()["machine.write_delay_ms"]
+    assert labels.nunique() == 3
+    for each in (action, cluster.trace, *result.points, *labels):
+        assert len(str(each)) < SAMPLES.size

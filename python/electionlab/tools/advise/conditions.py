@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import itertools
 import math
+import reprlib
 from collections.abc import Mapping, Sequence
 from statistics import NormalDist
 from typing import Any
@@ -14,10 +15,10 @@ import numpy as np
 from electionlab import _core
 from electionlab._util.text import duration as any_duration
 from electionlab._util.validation import no_such, whole_number
-from electionlab.delays import Delay, percentiles
+from electionlab.delays import Delay, histogram, percentiles
 from electionlab.model.network import Link, Network, plain
+from electionlab.model.survival import exceeded_by, survival
 from electionlab.sweeps.estimates import Array
-from electionlab.sweeps.formulas import survival
 
 MAX_MEMBERS = 9
 #: The retransmission delay of Linux's TCP. A lost packet is resent after about this many ms plus
@@ -70,6 +71,15 @@ def _from_percentiles(name: str, given: Mapping[Any, Any], spread: float) -> Del
         ) from None
 
 
+def _with_tail(samples: Delay) -> Delay:
+    """Turns samples into a histogram, because a month has longer delays than any that was seen."""
+    ordered = np.maximum(samples._samples_ms(), 1e-5)
+    evenly, longest = np.linspace(1, ordered.size, 11), np.geomspace(1, ordered.size, 20)
+    limits = ordered[-np.concatenate([evenly, longest]).round().astype(int)]
+    counts = np.searchsorted(ordered, limits, side="right")
+    return histogram(dict(zip(limits, counts, strict=True)), min_ms=ordered[0])
+
+
 class Time:
     """The distribution of a duration, given as a number, a range, percentiles or a `Delay`.
 
@@ -81,6 +91,8 @@ class Time:
         if isinstance(given, Mapping):
             given = _from_percentiles(name, given, spread)
         self.delay = Delay(_core.check_distribution(plain(given), name))
+        if self.delay.spec["kind"] == "empirical":
+            self.delay = _with_tail(self.delay)
         self._survival, _ = survival(self.delay)
         self.measured: list[list[float]] = self.delay.spec.get("times_ms", [])
         if self.measured and self.measured[-1][0] < 99:
@@ -106,12 +118,7 @@ class Time:
 
     def exceeded_by(self, share: float, *, heavy: bool = False) -> float:
         """Returns the (1 - ``share``) quantile of the duration, in ms."""
-        low, high = 1e-7, 1e9
-        for _ in range(6):
-            times = np.geomspace(low, high, 64)
-            first = int(np.clip(np.count_nonzero(self.above(times, heavy=heavy) > share), 1, 63))
-            low, high = times[first - 1], times[first]
-        return round(float(high), 6)
+        return exceeded_by(lambda ms: self.above(ms, heavy=heavy), share)
 
     def __str__(self) -> str:
         if self.median == self.p99:
@@ -270,6 +277,7 @@ def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
         if len(rows) == math.comb(size, 2) and not any(isinstance(r, list) for r in rows):
             return dict(zip(itertools.combinations(names, 2), rows, strict=True))
     raise ValueError(
-        f"round_trip_ms={rows!r}: must be a square matrix for 2 to {MAX_MEMBERS} regions, or one "
-        "time for each pair of regions, such as three times for A/B, A/C and B/C"
+        f"round_trip_ms={reprlib.repr(rows)}: must be a square matrix for 2 to {MAX_MEMBERS} "
+        "regions, or one time for each pair of regions, such as three times for A/B, A/C and B/C; "
+        "for measurements, write el.delays.empirical(samples_ms)"
     )
