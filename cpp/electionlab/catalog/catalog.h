@@ -54,7 +54,8 @@ class CatalogEntry {
                                             Experiment experiment) const;
     /// Samples runs with forced silences (see sweep/silences.h).
     [[nodiscard]] silences::Table sample_silences(const Value& options, NodeId nodes,
-                                                  const Value& config, const Value& request) const;
+                                                  const Value& config, const Value& request,
+                                                  const std::atomic<bool>& stop) const;
     /// Like `make_trials`, but the factory returns the `TrialRunner` itself.
     [[nodiscard]] std::function<std::shared_ptr<TrialRunner>()> make_runners(
         const Value& options, NodeId nodes, const Value& config, Experiment experiment) const;

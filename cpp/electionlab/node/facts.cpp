@@ -25,7 +25,11 @@ EL_SMALL Value Facts::to_value() const {
                        {"timers_drift", timers_drift},
                        {"periods_ms", std::move(periods_ms)},
                        {"leader_check_period_ms", time(leader_check_period)},
-                       {"reply_timeout_ms", time(reply_timeout.length)}};
+                       {"reply_timeout_ms", time(reply_timeout.length)},
+                       {"deadlines_ms", Value::Dict{{"heartbeat", time(deadlines.heartbeat)},
+                                                    {"reply", time(deadlines.reply)},
+                                                    {"renewal", time(deadlines.renewal)},
+                                                    {"request", time(deadlines.request)}}}};
 }
 
 }  // namespace electionlab

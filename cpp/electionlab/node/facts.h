@@ -57,6 +57,16 @@ struct ReplyTimeout {
     std::string_view name = "timeout";
 };
 
+/// The leader of an idle cluster stays for as long as its messages meet all of these deadlines.
+/// They give an upper bound of the needless elections, so a deadline may be too short, but never
+/// too long. 0 means no such deadline, and if all are 0, nothing is promised.
+struct Deadlines {
+    Duration heartbeat{};  ///< from the arrival of one heartbeat to that of the next
+    Duration reply{};      ///< from the reply to one heartbeat to the next reply
+    Duration renewal{};    ///< from the sending of an answered renewal to the next answer
+    Duration request{};    ///< for the round trip of every single request
+};
+
 /// Every field has a safe default, so a protocol declares only what it knows.
 struct Facts {
     UsualLeader usual_leader = UsualLeader::unknown;
@@ -92,6 +102,7 @@ struct Facts {
 
     /// The diagnosis blames links that are slower than this, or by default than `time_scale`.
     ReplyTimeout reply_timeout{};
+    Deadlines deadlines{};
 
     /// A dictionary with the names of the fields. The key of a time ends in "_ms".
     [[nodiscard]] Value to_value() const;

@@ -75,7 +75,9 @@ Facts SessionOptions::facts() const {
             .members_talk = false,
             .timers_drift = ping_interval.max.ns > 0,
             .periods = {tick},
-            .reply_timeout = {connect_timeout.max, "connect timeout"}};
+            .reply_timeout = {connect_timeout.max, "connect timeout"},
+            .deadlines = ping.min == ping.max ? Deadlines{.reply = read_timeout()}
+                                              : Deadlines{.request = read_timeout() - ping.max}};
 }
 
 Duration SessionOptions::usual_tick() const {

@@ -143,6 +143,8 @@ struct Silence {
 struct Row {
     std::size_t source = 0;
     Silence longest;
+    // By level, how much more likely a draw is if it is forced. It is 0 if none can be.
+    std::vector<double> gains{};
 };
 struct Pattern {
     double share = 0;
@@ -158,8 +160,10 @@ struct Group {
 
 class Sampler final : public DelaySource {
  public:
-    EL_SMALL Sampler(Simulation& simulation, const Value& request, const ActionScope& scope)
+    EL_SMALL Sampler(Simulation& simulation, const Value& request, const ActionScope& scope,
+                     const std::atomic<bool>& stop)
         : simulation_(simulation),
+          stop_(stop),
           step_(std::max(duration_from_ms(request["step_ms"], "step_ms"), nanoseconds(1))),
           ends_(range_from_ms(request["end_ms"], "end_ms")),
           before_(integer(request["before"], 200)),
@@ -402,7 +406,7 @@ class Sampler final : public DelaySource {
             return false;
         };
         constexpr std::int64_t events_per_check = 4096;
-        for (LivelockGuard livelock(simulation_.actors());;) {
+        for (LivelockGuard livelock(simulation_.actors()); !stop_;) {
             const std::int64_t steps = simulation_.steps();
             if (simulation_.run(time_of(after_) + Duration{-1}, events_per_check, is_election)) {
                 return true;
@@ -412,11 +416,15 @@ class Sampler final : public DelaySource {
             }
             livelock.count(simulation_.now(), events_per_check);
         }
+        return false;
     }
 
     // Fills `ratios[n]` with how much more likely the draws until now are under a silence that is
-    // like `silence`, but ends at the step `end` and is n steps long.
-    void fill_ratios(const Source& source, const Silence& silence, int end, double* ratios) const {
+    // like those of `row`, but ends at the step `end` and is n steps long.
+    void fill_ratios(const Row& row, int end, double* ratios) const {
+        const Source& source = sources_[row.source];
+        const Silence silence = row.longest;
+        const double* gains = row.gains.data();
         const auto first_draw = [&](int step) {
             const auto place = static_cast<std::size_t>(step - earliest_);
             return place < source.first_draw.size() ? source.first_draw[place]
@@ -431,13 +439,11 @@ class Sampler final : public DelaySource {
                 const int level = source.draws[i - 1].level;
                 double forced = 0;
                 if (source.purpose == Purpose::timer) {
-                    for (int k = silence.least; k <= std::min(silence.most, level); ++k) {
-                        forced += 1 / source.chance_of(k) / (silence.most - silence.least + 1);
-                    }
-                } else if (source.chance_of(n) == 0) {
+                    forced = gains[level];
+                } else if (gains[n] == 0) {
                     continue;
                 } else if (level >= n) {
-                    forced = 1 / source.chance_of(n);
+                    forced = gains[n];
                 }
                 // With `once`, the later draws are natural if this one was forced.
                 ratio = (1 - silence.share) * ratio +
@@ -458,6 +464,15 @@ class Sampler final : public DelaySource {
         });
         if (row == rows_.end()) {
             row = rows_.insert(row, {source, silence});
+            const Source& own = sources_[source];
+            double sum = 0;
+            for (int level = 0; level <= longest_; ++level) {
+                const double gain = own.chance_of(level) > 0 ? 1 / own.chance_of(level) : 0;
+                if (level >= silence.least && level <= silence.most) {
+                    sum += gain / (silence.most - silence.least + 1);
+                }
+                row->gains.push_back(own.purpose == Purpose::timer ? sum : gain);
+            }
         }
         row->longest.start = std::min(row->longest.start, silence.start);
         return static_cast<std::size_t>((row - rows_.begin()) * (longest_ + 1) +
@@ -473,8 +488,7 @@ class Sampler final : public DelaySource {
         double total = plain_share_ * (before_ + after_);
         for (int shift = now - after_ + 1; shift <= now + before_; ++shift) {
             for (std::size_t r = 0; r < rows_.size(); ++r) {
-                const auto& [source, longest] = rows_[r];
-                fill_ratios(sources_[source], longest, longest.end + shift, &ratios_[r * width]);
+                fill_ratios(rows_[r], rows_[r].longest.end + shift, &ratios_[r * width]);
             }
             for (const Group& group : groups_) {
                 const std::size_t* place = group.places.data();
@@ -507,6 +521,7 @@ class Sampler final : public DelaySource {
     }
 
     Simulation& simulation_;
+    const std::atomic<bool>& stop_;
     Duration step_;
     DurationRange ends_;
     int before_, after_, longest_;
@@ -530,12 +545,13 @@ class Sampler final : public DelaySource {
 
 }  // namespace
 
-Table sample(Simulation simulation, const Value& request, const ActionScope& scope) {
-    Sampler sampler(simulation, request, scope);
+Table sample(Simulation simulation, const Value& request, const ActionScope& scope,
+             const std::atomic<bool>& stop) {
+    Sampler sampler(simulation, request, scope, stop);
     Table table;
     const auto first = static_cast<std::uint64_t>(number(request["first"], 1e15));
     const auto runs = static_cast<std::uint64_t>(number(request["runs"], 1e7));
-    for (std::uint64_t trial = first; trial < first + runs; ++trial) {
+    for (std::uint64_t trial = first; trial < first + runs && !stop; ++trial) {
         sampler.run(trial, table);
     }
     return table;

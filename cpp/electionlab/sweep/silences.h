@@ -7,6 +7,7 @@
 // docs/validation/rare_events.md explains the method.
 #pragma once
 
+#include <atomic>
 #include <vector>
 
 #include "electionlab/core/value.h"
@@ -45,6 +46,9 @@ struct Table {
 /// - A silence lasts from "start" to "end" steps before the common end. Each delay that is drawn
 ///   in it is forced, with the probability "share", to outlast it. With "once", at most one is.
 ///   A timeout is instead forced to be among the shortest 4^-k, for a k in the range "levels".
-Table sample(Simulation simulation, const Value& request, const ActionScope& scope);
+///
+/// If another thread sets `stop`, the call returns soon, and its table is meaningless.
+Table sample(Simulation simulation, const Value& request, const ActionScope& scope,
+             const std::atomic<bool>& stop);
 
 }  // namespace electionlab::silences

@@ -49,7 +49,8 @@ EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
             .time_scale = options.leader_timeout,
             .election_time = options.answer_timeout + options.coordinator_timeout,
             .detection_timer = "leader",
-            .reply_timeout = {options.answer_timeout, "answer timeout"}};
+            .reply_timeout = {options.answer_timeout, "answer timeout"},
+            .deadlines = {.heartbeat = options.leader_timeout}};
 }
 
 View Bully::view(const State& s, const Context& ctx) {

@@ -75,7 +75,8 @@ EL_SMALL Facts MultiPaxos::facts(const Options& options, NodeId nodes) {
             .time_scale = options.failure_timeout.max,
             .election_time = capped_product(options.rank_step, is_ranked ? nodes : 0),
             .detection_timer = "patience",
-            .reply_timeout = {options.failure_timeout.max, "failure timeout"}};
+            .reply_timeout = {options.failure_timeout.max, "failure timeout"},
+            .deadlines = {.heartbeat = options.failure_timeout.min}};
 }
 
 // With an initial leader, every node starts as if it had just heard from that leader in round 1.

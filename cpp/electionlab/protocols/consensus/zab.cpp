@@ -174,7 +174,9 @@ EL_SMALL Facts Zab::facts(const Options& options, NodeId) {
             .election_time = capped_product(options.tick_time, options.init_limit) +
                              options.finalize_wait + options.max_notification_interval,
             .detection_timer = "read",
-            .periods = {options.tick_time}};
+            .periods = {options.tick_time},
+            // The leader counts whole ticks.
+            .deadlines = {.reply = capped_product(options.tick_time, options.sync_limit - 1)}};
 }
 
 View Zab::view(const State& s, const Context& ctx) {

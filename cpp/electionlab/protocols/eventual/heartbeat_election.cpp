@@ -40,7 +40,9 @@ EL_SMALL Facts HeartbeatElection::facts(const Options& options, NodeId) {
                 options.prefers == Preference::lowest ? UsualLeader::lowest : UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
             .time_scale = PeerWatch().begin(options, Instant{}),
-            .detection_timer = "suspect"};
+            .detection_timer = "suspect",
+            .deadlines = {.heartbeat = options.detector == DetectorKind::fixed ? options.timeout
+                                                                               : Duration{}}};
 }
 
 void HeartbeatElection::on_start(State& s, const Context& ctx, Effects& effects) {

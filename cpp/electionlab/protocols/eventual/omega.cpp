@@ -35,7 +35,8 @@ EL_SMALL Facts Omega::facts(const Options& options, NodeId) {
             .heartbeat_interval = options.heartbeat_interval,
             .time_scale = options.timeout,
             .detection_timer = "silence",
-            .timeouts_grow = true};
+            .timeouts_grow = true,
+            .deadlines = {.heartbeat = options.timeout}};
 }
 
 void Omega::on_start(State& s, const Context& ctx, Effects& effects) {

@@ -70,15 +70,18 @@ About EtcdRecipe::about() {
 }
 
 EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
-    return {.usual_leader = UsualLeader::any,
-            .heartbeat_interval = {options.session_ttl.ns / 3},
-            .time_scale = options.session_ttl,
-            .election_time = options.server_poll + options.deadline_poll + options.promote_extend +
-                             options.retry_interval + options.watch_check,
-            .resign_command = "Resign",
-            .members_talk = false,
-            .timers_drift = true,
-            .reply_timeout = {options.retry_interval, "retry interval"}};
+    return {
+        .usual_leader = UsualLeader::any,
+        .heartbeat_interval = {options.session_ttl.ns / 3},
+        .time_scale = options.session_ttl,
+        .election_time = options.server_poll + options.deadline_poll + options.promote_extend +
+                         options.retry_interval + options.watch_check,
+        .resign_command = "Resign",
+        .members_talk = false,
+        .timers_drift = true,
+        .reply_timeout = {options.retry_interval, "retry interval"},
+        // Two round trips, a third of the TTL and a poll lie between two keep-alives.
+        .deadlines = {.request = {options.session_ttl.ns / 3 - options.keep_alive_poll.ns / 2}}};
 }
 
 View EtcdRecipe::view(const State& s, const Context& ctx) {

@@ -125,7 +125,12 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
         .resign_command = "Resign",
         .members_talk = false,
         .timers_drift = true,
-        .reply_timeout = {options.request_timeout, "request timeout"}};
+        .reply_timeout = {options.request_timeout, "request timeout"},
+        // The others must also see a renewal, and its time stamp has only whole seconds.
+        .deadlines = {
+            .request = std::min(
+                {options.request_timeout, options.renew_deadline,
+                 Duration{(options.lease_duration - options.retry_period - seconds(1)).ns / 3}})}};
 }
 
 View KubernetesLease::view(const State& s, const Context& ctx) {

@@ -69,7 +69,8 @@ EL_SMALL Facts Lease::facts(const Options& options, NodeId) {
             .resign_command = "Resign",
             .members_talk = false,
             .timers_drift = true,
-            .reply_timeout = {options.lease_ttl, "lease ttl"}};
+            .reply_timeout = {options.lease_ttl, "lease ttl"},
+            .deadlines = {.renewal = options.held()}};
 }
 
 View Lease::view(const State& s, const Context& ctx) {

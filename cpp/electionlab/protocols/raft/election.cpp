@@ -222,6 +222,12 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
         timeout.shape != nullptr ? timeout.shape->usual_highest() : timeout.max;
     const Duration quorum_timeout =
         extensions.quorum_timeout.ns > 0 ? extensions.quorum_timeout : timeout.min;
+    // A timer that counts ticks may begin just before one.
+    const Duration shortest =
+        timeout.shape != nullptr
+            ? timeout.shape->lowest()
+            : timeout.min -
+                  (options.timeout_policy == TimeoutPolicy::redrawn ? Duration{} : options.tick);
     std::vector<NodeId> successors;
     for (NodeId node = 1; node <= nodes; ++node) {
         if (extensions.may_lead(node)) {
@@ -244,7 +250,9 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
         .successors = std::move(successors),
         .leader_check_period = extensions.check_quorum ? quorum_timeout : Duration{},
         .reply_timeout = {std::max(longest, options.candidate_timeouts.longest()),
-                          "election timeout"}};
+                          "election timeout"},
+        .deadlines = {.heartbeat = std::max(shortest, nanoseconds(1)),
+                      .reply = extensions.check_quorum ? quorum_timeout : Duration{}}};
 }
 
 template <std::size_t MaxNodes>
