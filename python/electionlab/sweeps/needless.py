@@ -10,7 +10,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -27,16 +27,17 @@ from electionlab._util.validation import (
     whole_number,
 )
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.experiments import nodes_differ
+from electionlab.experiments import engine_protocol, nodes_differ
 from electionlab.model.network import Link, Machine, Network
 from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy, with_named_policy
 from electionlab.sweeps import intervals
+from electionlab.sweeps.deadlines import MONTH_MS, Traffic, missed_deadlines
 from electionlab.sweeps.estimates import Array, Estimate
+from electionlab.sweeps.points import Work
 from electionlab.sweeps.rare_causes import chance_above, values_named
 
-MONTH_MS = 30 * 24 * 3_600_000
 #: The longest silence, as a multiple of the time in which an isolated leader loses its role.
 _MAX_SILENCE_FACTOR = 1.4
 #: The longest silence is divided into this many steps, more if the leader sends more messages.
@@ -49,7 +50,15 @@ _LEARNING_ROUNDS = 4
 _MIN_EFFECTIVE_ELECTIONS = 30
 #: Counting uses at least this many independent runs, whose spread gives its interval.
 _COUNTED_RUNS = 6
-_STALL_SETTINGS = ("write_delay_ms", "processing_ms", "timer_lateness_ms")
+#: The delays of a machine, and the rows of a trace for which they are drawn.
+_STALL_SETTINGS = {
+    "write_delay_ms": "write",
+    "processing_ms": "deliver",
+    "timer_lateness_ms": "timer",
+}
+#: Roughly how many events a core simulates in a second, in C++ and with code in Python.
+_EVENTS_PER_S, _PYTHON_EVENTS_PER_S = 10**7, 10**5
+MAX_COUNT_EVENTS = 10**13
 
 
 @explained
@@ -78,6 +87,10 @@ def needless_elections(
     a new leader. That is the rate of a month only if all terms are alike. If links or nodes differ,
     or nodes keep their random timeouts as in etcd, fragile terms end soon and stable ones last.
     The result is then an upper bound. To add faults such as pauses, sweep `experiments.schedule`.
+
+    The upper end never exceeds what follows from the deadlines that the protocol declares for its
+    heartbeats. If the links cannot miss these, the rate is exactly 0. Losses and delays are
+    independent from message to message. To choose between settings, use `tradeoff`.
 
     Args:
         protocol: Any protocol in which a leader that is cut off loses its role or gets a rival.
@@ -120,103 +133,214 @@ def needless_elections(
     if warm_up_ms is None:
         warn_if_learning([policy])
     if count_events is None:
-        in_python = isinstance(protocol, UserProtocol) or (policy and not policy.library)
-        count_events = 10**5 if in_python else 10**7
-    warn_if_changed = watch_parameters([policy])
-    found = estimate_rate(
+        count_events = events_per_second(protocol)
+    idle = IdleCluster(
         protocol,
-        setup,
-        leaders=_stable_leaders(protocol, setup),
-        first_leader=leader,
-        leaders_differ=nodes_differ(protocol, make_config(**setup, seed=0)),
-        warm_up_ms=0.0 if warm_up_ms is None else milliseconds("warm_up_ms", warm_up_ms),
-        count_events=whole_number("count_events", count_events, 0, 10**11),
-        relative_error=real_number("relative_error", relative_error, above=0),
-        max_trials=whole_number("max_trials", max_trials, 1000, 10**9),
-        seed=whole_number("seed", seed, 0, 2**63 - 1),
+        make_config(**setup, initial_leader=leader, seed=whole_number("seed", seed, 0, 2**63 - 1)),
+        0.0 if warm_up_ms is None else milliseconds("warm_up_ms", warm_up_ms),
     )
+    effort = Effort(
+        whole_number("count_events", count_events, 0, MAX_COUNT_EVENTS),
+        real_number("relative_error", relative_error, above=0),
+        whole_number("max_trials", max_trials, 1000, 10**9),
+    )
+    warn_if_changed = watch_parameters([policy])
+    found = estimate_rate(idle, effort)
     warn_if_changed()
     if found.warning:
         warnings.warn(found.warning, UsageWarning, stacklevel=user_stacklevel())
     return found
 
 
+def events_per_second(protocol: Protocol | UserProtocol) -> int:
+    """Returns the order of magnitude of one core's speed. It is not measured, so it repeats."""
+    policy = own_policy(protocol)
+    in_python = isinstance(protocol, UserProtocol) or (policy and not policy.library)
+    return _PYTHON_EVENTS_PER_S if in_python else _EVENTS_PER_S
+
+
+@dataclasses.dataclass(frozen=True)
+class IdleCluster:
+    """A cluster without faults or clients. ``config`` is a result of `make_config`."""
+
+    protocol: Protocol | UserProtocol
+    config: Mapping[str, Any]
+    warm_up_ms: float = 0.0
+
+    def start(self, leader: Label | None, trial: int = 0, *, record: bool = False) -> Cluster:
+        """Builds the cluster at time 0."""
+        work = Work(*engine_protocol(self.protocol), {**self.config, "initial_leader": leader}, {})
+        return work.cluster(self.config["seed"], trial, protocol=self.protocol, record=record)
+
+    @property
+    def variants(self) -> list[Protocol]:
+        """The protocol with each set of options that a node has. A `UserProtocol` gives none."""
+        if not isinstance(self.protocol, Protocol):
+            return []
+        shared = self.protocol.options
+        by_node = self.config.get("options", {}).values()
+        return [self.protocol, *(self.protocol.replace(**shared | own) for own in by_node)]
+
+
+@dataclasses.dataclass(frozen=True)
+class Effort:
+    """When `estimate_rate` stops. The first three fields are arguments of `needless_elections`.
+
+    Attributes:
+        negligible: A rate below this is not made more precise.
+        limit: If given, it is enough to know on which side of this limit the rate lies.
+    """
+
+    count_events: int
+    relative_error: float
+    max_trials: int
+    negligible: float = 0.0
+    limit: float | None = None
+
+    def decides(self, low: float, high: float) -> bool:
+        """Whether an interval lies clearly on one side of the limit."""
+        # The interval is checked repeatedly, so it is widened by half.
+        margin = (high / low) ** 0.25 if low > 0 else 1.5
+        return self.limit is not None and not low / margin <= self.limit <= high * margin
+
+
 def estimate_rate(
-    protocol: Protocol | UserProtocol,
-    setup: Mapping[str, Any],
+    idle: IdleCluster,
+    effort: Effort,
+    threads: int = 0,
+    stop: _core.StopFlag | None = None,
     *,
-    leaders: Sequence[Label],
-    leaders_differ: bool,
-    first_leader: Label | None = None,
-    warm_up_ms: float = 0.0,
-    count_events: int,
-    relative_error: float,
-    max_trials: int,
-    seed: int,
-    negligible: float = 0.0,
+    leaders: Sequence[Label] = (),
 ) -> Estimate:
     """Does the work of `needless_elections`, but leaves it to the caller to show the warning.
 
-    ``setup`` holds arguments of `Cluster`, and ``leaders`` one node of each kind that can lead.
-    A rate below ``negligible`` is not made more precise.
+    ``leaders`` has one node of each kind that can lead, if the caller knows which are alike.
+    Another thread can end the call by setting ``stop``.
     """
-    samplers = [_Sampler(protocol, setup, node, warm_up_ms, seed) for node in leaders]
-    # If timeouts grow with every mistake, the rate falls for as long as the cluster runs.
-    grows = protocol.facts["timeouts_grow"]
-    unlike = "links or nodes differ" if leaders_differ and len(leaders) > 1 else ""
-    drawn = _timeout_policies(protocol, setup)
-    if "drawn_once" in drawn:
-        count_events = 0  # Each run has a rate of its own, and a few runs miss the worst draws.
-    if grows or drawn & {"drawn_once", "quantised_per_term"}:
-        unlike = "nodes keep their timeouts"
-    may_differ = bool(unlike) or len(leaders) > 1
+    differ = len(leaders) > 1
+    if not leaders:
+        leaders, differ = _usual_leaders(idle)
+    flag = stop or _core.StopFlag()
+    with system.thread_pool(system.usable_threads(threads)) as pool:
+        try:
+            samplers = [_Sampler(idle, node, pool.map, flag) for node in leaders]
+            return _estimate(idle, samplers, differ, effort)
+        except KeyboardInterrupt:
+            flag.set()
+            raise
 
-    starts = [each for each in samplers if each.leader == first_leader] or samplers
+
+def _estimate(
+    idle: IdleCluster, samplers: Sequence[_Sampler], leaders_differ: bool, effort: Effort
+) -> Estimate:
+    """Counts the elections, and samples or bounds them if they are too rare for that."""
+    # If timeouts grow with every mistake, the rate falls for as long as the cluster runs.
+    grows = idle.protocol.facts["timeouts_grow"]
+    drawn = {with_named_policy(each.options).get("timeout_policy") for each in idle.variants}
+    # With drawn_once, each run has a rate of its own, and a few runs miss the worst draws.
+    can_count = "drawn_once" not in drawn
+    keeps = grows or not can_count or "quantised_per_term" in drawn
+    unlike = "nodes keep their timeouts" if keeps else "links or nodes differ" * leaders_differ
+    may_differ = bool(unlike) or len(samplers) > 1
+    bound = _deadline_bound(idle, samplers)
+    is_safe = bound <= max(effort.negligible, (effort.limit or 0) / 1000)
+
+    first = idle.config["initial_leader"]
+    starts = [each for each in samplers if each.leader == first] or samplers
     counted, elections, settled = Estimate(0.0, 0.0, math.inf, 0, 0), 0, False
-    for events in (count_events / 10, count_events) if count_events else ():
+    for events in _counting_plan(effort, samplers[0]) if can_count else ():
         counted, elections, longest_share = _count(starts, events)
         # If one term fills much of a run, a month may be filled by terms that are longer still.
         settled = not grows and (not may_differ or longest_share < 0.4)
-        precise = counted.relative_half_width <= 2 * relative_error
-        if not elections or (precise and not may_differ):
+        precise = counted.relative_half_width <= 2 * effort.relative_error
+        if elections >= _MIN_EFFECTIVE_ELECTIONS and settled:
+            if (precise and not may_differ) or effort.decides(counted.low, counted.high):
+                return counted
+        elif not elections and is_safe:
             break
-    if elections >= _MIN_EFFECTIVE_ELECTIONS:
-        if not settled:
-            return _upper_bound(counted, unlike or "the leaders differ")
-        if precise or may_differ:
-            return counted
+    if bound < counted.low:
+        bound = math.inf  # The cluster never becomes idle, so its deadlines say nothing.
+    elif is_safe:
+        return Estimate(bound, 0.0, bound, counted.trials, 0, at_most=bound > 0)
 
-    sampled = _sample_rate(samplers, unlike, relative_error, max_trials, negligible)
-    doubt = _missed_cause(samplers[0], max(sampled.value, negligible))
-    if sampled.high < counted.low or counted.high < sampled.low:
-        doubt = doubt or "The trials with forced silences disagree with the counted elections."
-    if elections >= _MIN_EFFECTIVE_ELECTIONS and (doubt or sampled.warning):
+    is_counted = elections >= _MIN_EFFECTIVE_ELECTIONS
+    if is_counted and settled and may_differ:
         return counted
-    if doubt:
-        warning = f"{doubt} So only counting (count_events) can give an upper end."
-        value = min(max(sampled.value, counted.value), counted.high)
-        return Estimate(value, 0.0, counted.high, sampled.trials, 0, warning=warning)
-    if sampled.warning and not sampled.censored and counted.high < sampled.high:
-        value = min(max(sampled.value, counted.value), counted.high)
-        return dataclasses.replace(sampled, value=value, high=counted.high)
-    return sampled
+    if is_counted and keeps:
+        rate = _upper_bound(counted.trials, 0.0, counted.high, unlike)
+    else:
+        rate = _sample_rate(samplers, unlike, effort, bound)
+        if keeps:
+            rate = dataclasses.replace(rate, low=0.0)
+        rate = _with_missed_causes(samplers, rate, counted, effort.negligible)
+        if is_counted and settled and rate.warning:
+            return counted
+    if not rate.warning or rate.censored:
+        return rate
+    high = min(rate.high, counted.high, math.inf if _blocking_delay(samplers[0]) else bound)
+    at_most = rate.at_most and high < math.inf
+    value = high if at_most else min(max(rate.value, counted.value), high)
+    remedy = "Counting cannot help, because with drawn_once each run has a rate of its own."
+    if can_count:
+        remedy = _cost_of_counting(samplers[0], high, effort, at_most=at_most)
+    warning = f"{rate.warning} {remedy}".rstrip()
+    return Estimate(value, min(rate.low, value), high, rate.trials, 0, False, warning, at_most)
 
 
-def _upper_bound(rate: Estimate, reason: str) -> Estimate:
+def _counting_plan(effort: Effort, sampler: _Sampler) -> list[float]:
+    """Returns the numbers of events of a short count and of a long one."""
+    most = effort.count_events
+    short = min(most, events_per_second(sampler.idle.protocol)) / 10
+    # A count that cannot reach down to the limit is no use for showing that a rate is within it.
+    if effort.limit is not None and most < _events_to_exclude(sampler, effort.limit):
+        return [short] if most else []
+    return [short, most] if most else []
+
+
+def _events_to_exclude(sampler: _Sampler, rate: float) -> float:
+    """Returns how many events without an election show that the monthly rate is below ``rate``."""
+    return intervals.of_count(0)[1] / rate * MONTH_MS * sampler.events_per_ms
+
+
+def _cost_of_counting(sampler: _Sampler, high: float, effort: Effort, *, at_most: bool) -> str:
+    """Says how many counted events would improve on the upper end ``high``."""
+    limit = effort.limit or 1.0
+    if high > limit and (effort.limit or not at_most):
+        goal, events = f"to show fewer than {limit:g} a month", _events_to_exclude(sampler, limit)
+    else:
+        goal = "to give the rate itself"
+        events = 3 * _MIN_EFFECTIVE_ELECTIONS / high * MONTH_MS * sampler.events_per_ms
+    events = max(1.1 * events, 4 * effort.count_events)
+    if events > MAX_COUNT_EVENTS:
+        return "Counting would take too long to say more."
+    amount, unit = events / events_per_second(sampler.idle.protocol), "seconds"
+    for factor, larger in ((60, "minutes"), (60, "hours"), (24, "days")):
+        if amount < 2 * factor:
+            break
+        amount, unit = amount / factor, larger
+    return (
+        f"Counting needs at least count_events={int(float(f'{events:.1e}')):_} {goal}, which takes "
+        f"roughly {max(amount, 2):.0f} CPU {unit}."
+    )
+
+
+def _deadline_bound(idle: IdleCluster, samplers: Sequence[_Sampler]) -> float:
+    """Returns the upper bound that follows from the protocol's deadlines, or inf."""
+    variants, nodes = idle.variants, idle.protocol.nodes
+    if not variants or any(map(own_policy, variants)):
+        return math.inf
+    facts = [each.facts for each in variants]
+    # After one missed deadline, several nodes may win in turn until the cluster is idle again.
+    return nodes * max(missed_deadlines(facts, idle.config, s.traffic, nodes) for s in samplers)
+
+
+def _upper_bound(trials: int, low: float, high: float, reason: str) -> Estimate:
     """Turns the rate of recently elected leaders into a bound for a month."""
     warning = (
         f"The rate is only an upper bound. Because {reason}, some terms are more stable than "
-        "others, and these fill most of a month. Only counting (count_events) can give the "
-        "rate itself, and nothing is counted with drawn_once."
+        "others, and these fill most of a month."
     )
-    return Estimate(rate.high, 0.0, rate.high, rate.trials, 0, at_most=True, warning=warning)
-
-
-def _timeout_policies(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> set[Any]:
-    """Returns the names of the rules by which the nodes draw their timeouts."""
-    shared = protocol.options if isinstance(protocol, Protocol) else {}
-    every = (shared, *(setup.get("options") or {}).values())
-    return {with_named_policy(options).get("timeout_policy") for options in every}
+    return Estimate(high, low, high, trials, 0, at_most=True, warning=warning)
 
 
 def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, float]:
@@ -224,11 +348,11 @@ def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, 
 
     Returns the monthly rate, the count, and the largest share of a run that had no election.
     """
-    runs = list(samplers) * math.ceil(_COUNTED_RUNS / len(samplers))
-    shortest_ms = 20 * runs[0].steps * runs[0].step_ms
-    span_ms = min(max(events / len(runs) / runs[0].events_per_ms, shortest_ms), MONTH_MS)
-    with system.thread_pool(system.usable_threads()) as pool:
-        times = list(pool.map(lambda run: runs[run].count(run, span_ms), range(len(runs))))
+    total_ms = events / samplers[0].events_per_ms
+    least = max(_COUNTED_RUNS, total_ms / MONTH_MS)
+    runs = list(samplers) * math.ceil(least / len(samplers))
+    span_ms = min(max(total_ms / len(runs), 20 * runs[0].longest_ms), MONTH_MS)
+    times = list(runs[0].map(lambda run: runs[run].count(run, span_ms), range(len(runs))))
     counts, months = [each.size for each in times], span_ms / MONTH_MS
     longest_ms = max(np.diff(each, prepend=0, append=span_ms).max() for each in times)
     # Elections come in bursts, so the runs often vary more than Poisson counts do.
@@ -238,37 +362,51 @@ def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, 
     return rate, sum(counts), longest_ms / span_ms
 
 
-def _missed_cause(sampler: _Sampler, rate: float) -> str | None:
-    """Names a cause of elections that the short trials miss, and that may exceed ``rate``."""
-    config, longest_ms = sampler.config, sampler.steps * sampler.step_ms
-    for name in _STALL_SETTINGS:
-        for delay in values_named(config, name):
-            for length_ms in np.linspace(1, 0.2, 9) * longest_ms:
-                share = chance_above(1, delay, length_ms)
-                if share < 0.01 and share * sampler.events_per_ms * MONTH_MS > rate:
-                    return (
-                        f"A rare stall may cause more elections than were found: {name} exceeds "
-                        f"{length_ms:.0f} ms with a probability of {share:.1g}."
-                    )
-    # Long outages overlap with each other, and each can cause many elections.
+def _with_missed_causes(
+    samplers: Sequence[_Sampler], rate: Estimate, counted: Estimate, negligible: float
+) -> Estimate:
+    """Raises the upper end of a sampled rate if its short trials may have missed a cause."""
+    sampler, doubt, high = samplers[0], "", rate.high
+    lengths_ms = np.linspace(0.2, 1, 9) * sampler.longest_ms
+    for name, draws in sampler.traffic.draws.items():
+        stalls = sampler.traffic.stalls(sampler.config, name, lengths_ms)
+        # The trials meet the common stalls by themselves.
+        rare = np.where(stalls < 0.01 * draws, stalls, 0)
+        if rare.max() > max(rate.value, negligible):
+            high += sampler.idle.protocol.nodes * float(rare.max())
+            doubt = (
+                f"A rare stall may cause more elections than were found: {name} exceeds "
+                f"{lengths_ms[rare.argmax()]:.0f} ms about {rare.max():.2g} times a month."
+            )
+    low = rate.low
+    if name := _blocking_delay(sampler):
+        doubt = f"A late message ({name}) can block its link for longer than a trial lasts."
+        high = math.inf
+    elif high < counted.low or counted.high < low:
+        doubt = "The trials with forced silences disagree with the counted elections."
+        low, high = 0.0, math.inf
+    if not doubt or rate.censored:
+        return rate
+    return Estimate(rate.value, low, high, rate.trials, 0, warning=doubt, at_most=True)
+
+
+def _blocking_delay(sampler: _Sampler) -> str | None:
+    """Names a delay whose outages overlap with each other, and can each cause many elections."""
     for name in ("one_way_delay_ms", "reorder_delay_ms") if any(sampler.orders) else ():
-        for delay in values_named(config, name):
+        for delay in values_named(sampler.config, name):
+            longest_ms = sampler.longest_ms
             if chance_above(1, delay, 3 * longest_ms) > chance_above(0.5, delay, longest_ms):
-                return f"A late message ({name}) can block its link for longer than a trial lasts."
+                return name
     return None
 
 
 def _sample_rate(
-    samplers: Sequence[_Sampler],
-    unlike: str,
-    relative_error: float,
-    max_trials: int,
-    negligible: float,
+    samplers: Sequence[_Sampler], unlike: str, effort: Effort, bound: float
 ) -> Estimate:
     """Estimates the rate of a new leader. If terms are ``unlike``, it bounds that of the worst."""
     # Each round adapts the silences to the elections seen so far. The weights are unbiased
     # in every round, so the later rounds can be pooled.
-    budget = max_trials // len(samplers)
+    budget = effort.max_trials // len(samplers)
     size = max(100, min(1000, budget // (6 * _LEARNING_ROUNDS)))
     for sampler in samplers:
         for _ in range(_LEARNING_ROUNDS):
@@ -286,18 +424,24 @@ def _sample_rate(
         scaled = rates / value if value else rates
         error = float(scaled.std(ddof=1)) / math.sqrt(rates.size)
         enough = _effective_size(scaled) >= _MIN_EFFECTIVE_ELECTIONS
-        precise = enough and error <= relative_error
-        if precise or value < negligible or samplers[0].trials >= budget:
+        means, errors = (
+            by_leader.mean(axis=1),
+            by_leader.std(axis=1, ddof=1) / math.sqrt(rates.size),
+        )
+        lows, highs = np.maximum(0, means - 1.96 * errors), means + 1.96 * errors
+        precise = error <= effort.relative_error or effort.decides(lows.max(), highs.max())
+        is_safe = value < effort.negligible or bound < (effort.limit or 0)
+        if (enough and precise) or is_safe or samplers[0].trials >= budget:
             break
     trials = sum(sampler.trials for sampler in samplers)
     spread = math.exp(1.96 * error)
     if leaderless := sum(sampler.leaderless for sampler in samplers):
         warning = f"{leaderless:,} of {trials:,} trials had no leader to lose; raise warm_up_ms."
         return Estimate(value, value / spread, math.inf, trials, leaderless, warning=warning)
-    means, errors = by_leader.mean(axis=1), by_leader.std(axis=1, ddof=1) / math.sqrt(rates.size)
     if enough and (unlike or (means - 3 * errors).max() > (means + 3 * errors).min()):
-        worst = Estimate(value, 0.0, float((means + 1.96 * errors).max()), trials, 0)
-        return _upper_bound(worst, unlike or "the leaders differ")
+        # A month mixes the terms of these leaders, so it is no calmer than the calmest of them.
+        low = float(lows.min()) if len(samplers) > 1 else 0.0
+        return _upper_bound(trials, low, float(highs.max()), unlike or "the leaders differ")
     if enough:
         return Estimate(value, value / spread, value * spread, trials, 0)
     # No weight can exceed that of an election in a trial without silences. So treat all elections
@@ -315,35 +459,29 @@ def _effective_size(weights: Array) -> float:
     return float(weights.sum() ** 2 / (weights @ weights)) if weights.any() else 0.0
 
 
-def _stable_leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> list[Label]:
-    """Returns the nodes that stay leader on a perfect network, or one of them if all are alike."""
-    # A protocol or a policy may choose a timeout by the node's rank.
-    differ = (
-        protocol.facts["usual_leader"] != "any"
-        or own_policy(protocol)
-        or nodes_differ(protocol, make_config(**setup, seed=0))
-    )
-    found: dict[Label, None] = {}
+def _usual_leaders(idle: IdleCluster) -> tuple[list[Label], bool]:
+    """Returns one node of each kind that wins elections, and whether leaders may differ."""
+    protocol, usual = idle.protocol, idle.protocol.facts["usual_leader"]
+    differ = nodes_differ(protocol, idle.config)
+    links = Network(one_way_delay_ms=0.1)
+    config = make_config(network=links, options=idle.config.get("options"), seed=0)
+    stable: set[Label] = set()
     for node in protocol.labels:
         try:
-            cluster = Cluster(
-                protocol,
-                network=Network(one_way_delay_ms=0.1),
-                options=setup.get("options"),
-                initial_leader=node,
-                seed=0,
-                record=False,
-            )
+            cluster = IdleCluster(protocol, config).start(node)
         except ValueError:
             continue  # The node cannot lead, for example because it does not vote.
         cluster.run(max_events=200 * protocol.nodes)
         if cluster.leader is not None:
-            found[cluster.leader] = None
-            if not differ:
+            stable.add(cluster.leader)
+            # A policy may choose a timeout by the node's rank.
+            if usual == "any" and not (differ or own_policy(protocol)):
                 break
+    found = [node for node in protocol.labels if node in stable]
     if not found:
         raise ValueError(f"protocol={protocol!r}: must keep a leader on a perfect network")
-    return list(found)
+    # Other nodes would keep the lead too, but an election gives it to the usual leader.
+    return {"highest": found[-1:], "lowest": found[:1]}.get(usual, found), differ and len(found) > 1
 
 
 @dataclasses.dataclass
@@ -376,9 +514,9 @@ def _silence(start: int, end: int = 0, share: float = 1, **more: Any) -> dict[st
     return {"start": start, "end": end, "share": share, **more}
 
 
-def _link_orderings(network: Network) -> list[bool]:
+def _link_orderings(default: Mapping[str, Any]) -> list[bool]:
     """Lists True if one late message can silence some link, and False if it can take many."""
-    default, orders = network.to_config(), set()
+    orders = set()
     for link in [default, *({**default, **each["link"]} for each in default["links"])]:
         resends = bool(link.get("retransmission_timeout_ms"))
         orders.add(resends or bool(link.get("fifo")))
@@ -410,29 +548,53 @@ def _link_patterns(steps: int, ordered: bool) -> list[list[list[dict[str, Any]]]
     return kinds
 
 
+def _traffic(calm: Cluster, leader: Label, peers: Sequence[Label]) -> Traffic:
+    """Scales the second half of a recorded run to a month, because the first sets things up."""
+    rows, network = calm.trace._columns, calm.config["network"]
+    kinds = np.where(rows["time_ns"] > 1e6 * calm.now / 2, rows["kind"].astype(int), -1)
+    links = {(each["from"], each["to"]): each["link"] for each in network["links"]}
+
+    def count(kind: str, *ends: Label) -> float:
+        chosen = kinds == calm.trace._row_kinds.index(kind)
+        for column, node in zip(("node", "peer"), ends, strict=False):
+            chosen &= rows[column] == calm.labels.index(node) + 1
+        return float(chosen.sum() * MONTH_MS / (calm.now / 2))
+
+    return Traffic(
+        {name: count(kind) for name, kind in _STALL_SETTINGS.items()},
+        [
+            (
+                links.get((leader, peer), network),
+                links.get((peer, leader), network),
+                max(count("send", leader, peer), count("send", peer, leader)),
+            )
+            for peer in peers
+        ],
+    )
+
+
 class _Sampler:
     """Runs trials with one initial leader, and adapts their silences to the elections it sees."""
 
     def __init__(
         self,
-        protocol: Protocol | UserProtocol,
-        setup: Mapping[str, Any],
+        idle: IdleCluster,
         leader: Label,
-        warm_up_ms: float,
-        seed: int,
+        parallel_map: Callable[..., Any],
+        stop: _core.StopFlag,
     ) -> None:
-        self.protocol, self.leader = protocol, leader
-        self.warm_up_ms: float = warm_up_ms
+        self.idle, self.leader, self.map, self._stop = idle, leader, parallel_map, stop
+        protocol = idle.protocol
         self.trials = self.leaderless = 0
         # No two leaders share a trial, and the counted runs have the lowest numbers.
         self._first_trial = 10**10 * (protocol.labels.index(leader) + 1)
         self.sources: list[dict[str, Any]] = []
         self.groups: list[_SilenceGroup] = []
-        cluster, lost_ms = self._isolate_leader(setup, warm_up_ms, seed)
+        cluster, lost_ms = self._isolate_leader()
         others = [node for node in cluster.labels if node != leader]
         if cluster.quorum_kind == "service":
             others = others[protocol.nodes - 1 :]  # The leader depends only on the services.
-        self.orders = _link_orderings(setup.get("network") or Network())
+        self.orders = _link_orderings(idle.config["network"])
         # A silence begins at the start of a step. So that it can begin with any heartbeat, a step
         # must be shorter than the time between two messages. Ordered links do not need this,
         # because their silences pick one message at random.
@@ -440,14 +602,16 @@ class _Sampler:
         messages = sent / max(1, len(others)) / cluster.now * _MAX_SILENCE_FACTOR * lost_ms
         most = _MIN_STEPS if all(self.orders) else _MAX_STEPS
         self.steps: int = min(max(math.ceil(1.3 * messages), _MIN_STEPS), most)
-        self.step_ms: float = _MAX_SILENCE_FACTOR * lost_ms / self.steps
+        self.longest_ms = _MAX_SILENCE_FACTOR * lost_ms
+        self.step_ms = self.longest_ms / self.steps
         # An election counts if it comes within this many steps before or after the silences end.
         self.before: int = self.steps // 2
         self.after: int = self.before
-        calm = Cluster(protocol, **setup, initial_leader=leader, seed=seed, record=False)
+        calm = idle.start(leader, record=True)
         calm.run_for(10 * lost_ms)
         self.events_per_ms: float = calm.event_count / calm.now
-        self.config = make_config(**setup, initial_leader=leader, seed=seed)
+        self.traffic = _traffic(calm, leader, others)
+        self.config = {**idle.config, "initial_leader": leader}
         if not isinstance(protocol.nodes_as_given, int):
             self.config["labels"] = protocol.nodes_as_given
         self._add_links(others)
@@ -463,25 +627,17 @@ class _Sampler:
     @property
     def first_end_ms(self) -> float:
         """The earliest end of the silences that leaves enough history to compute the weights."""
-        return self.warm_up_ms + (self.before + self.after + self.steps + 1) * self.step_ms
+        return self.idle.warm_up_ms + (self.before + self.after + self.steps + 1) * self.step_ms
 
-    def _isolate_leader(
-        self, setup: Mapping[str, Any], warm_up_ms: float, seed: int
-    ) -> tuple[Cluster, float]:
+    def _isolate_leader(self) -> tuple[Cluster, float]:
         """Cuts the leader off a few times, to find the time scale of the protocol.
 
         Returns a cluster, and a typical time until the leader stepped down or got a rival.
         """
         lost, wait_ms = [], 0.0
         for attempt in range(8):
-            cluster = Cluster(
-                self.protocol,
-                **setup,
-                initial_leader=self.leader,
-                seed=(seed + attempt) % 2**63,
-                record=False,
-            )
-            cluster.run_for(warm_up_ms + wait_ms)
+            cluster = self.idle.start(self.leader, attempt)
+            cluster.run_for(self.idle.warm_up_ms + wait_ms)
             if cluster.leader is None and not cluster.run_until_leader():
                 continue
             old, start, elected = cluster.leader, cluster.now, cluster.metrics["leaderships"]
@@ -497,7 +653,7 @@ class _Sampler:
             wait_ms = 0.37 * (attempt + 1) * lost[0]
         if not lost:
             raise ValueError(
-                f"protocol={self.protocol!r}: must have a leader that steps down or gets a rival "
+                f"protocol={self.idle.protocol!r}: must have a leader that steps down or gets a rival "
                 "when it is cut off, as protocols with heartbeats or leases do"
             )
         return cluster, float(np.quantile(lost, 0.7))
@@ -535,13 +691,8 @@ class _Sampler:
         self.groups[-1].counts[0] += 1.5  # Very short timeouts rarely come together.
 
     def _simulate(self, request: dict[str, Any]) -> Any:
-        protocol = self.protocol
-        name, options = (
-            (protocol.engine_name, protocol.options)
-            if isinstance(protocol, Protocol)
-            else (protocol, protocol._engine_options())
-        )
-        return _core.sample_silences(name, protocol.nodes, options, self.config, request)
+        protocol = engine_protocol(self.idle.protocol)
+        return _core.sample_silences(*protocol, self.config, request, self._stop)
 
     def count(self, run: int, span_ms: float) -> Array:
         """Returns the times of the elections of one plain run, in ms since the warm-up."""
@@ -572,7 +723,7 @@ class _Sampler:
                 for group in self.groups
             ],
         }
-        span_ms, weights, choices = self.steps * self.step_ms, [], []
+        span_ms, weights, choices = self.longest_ms, [], []
 
         # The silences must fall evenly on all phases of the protocol's periodic timers. We do not
         # know the periods, so the time is the sum of two uniform offsets, which favours no phase.
@@ -586,8 +737,7 @@ class _Sampler:
             return self._simulate(request | own)
 
         first, parts = self._first_trial + self.trials, np.array_split(np.arange(size), 4)
-        with system.thread_pool(system.usable_threads()) as pool:
-            found = list(pool.map(run, range(4), parts))
+        found = list(self.map(run, range(4), parts))
         for runs, (weight, leaderless, chosen, _) in zip(parts, found, strict=True):
             weights.append(weight)
             choices.append(chosen.reshape(-1, 3).astype(int) + np.array([self.trials, 0, 0]))

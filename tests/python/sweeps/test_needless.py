@@ -11,7 +11,7 @@ import pytest
 
 import electionlab as el
 from electionlab.sweeps import needless_elections
-from electionlab.sweeps.needless import MONTH_MS
+from electionlab.sweeps.deadlines import MONTH_MS
 from tests.python.model.python_protocols import PythonRaft
 from tests.support import ROOT
 

@@ -18,11 +18,13 @@ from typing import Any
 import numpy as np
 
 from electionlab import actions, experiments
+from electionlab.cluster.cluster import make_config
 from electionlab.model.network import Link, Machine
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.choice import NEGLIGIBLE
+from electionlab.sweeps.deadlines import MONTH_MS
 from electionlab.sweeps.estimates import Array, Estimate
-from electionlab.sweeps.needless import MONTH_MS, estimate_rate
+from electionlab.sweeps.needless import Effort, IdleCluster, estimate_rate
 from electionlab.sweeps.run import sweep
 from electionlab.tools.advise.conditions import Conditions, Stalls
 from electionlab.tools.advise.systems import Model
@@ -172,21 +174,19 @@ class Costs:
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
             alike.setdefault(frozenset(collections.Counter(trips).items()), leader)
-        setup = {
-            "network": self.conditions.network(heavy=heavy),
-            "machine": Machine(write_delay_ms=self.conditions.fsync.median),
-        }
-        rate = estimate_rate(
-            self.model.protocol,
-            setup,
-            leaders=list(alike.values()),
-            leaders_differ=len(alike) > 1,
+        config = make_config(
+            network=self.conditions.network(heavy=heavy),
+            machine=Machine(write_delay_ms=self.conditions.fsync.median),
+            seed=self.seed,
+        )
+        effort = Effort(
             count_events=250 * self.trials,
             relative_error=0.15,
             max_trials=len(alike) * max(4000, 3 * self.trials),
-            seed=self.seed,
             negligible=NEGLIGIBLE / _UNCONVERGED_MARGIN,
         )
+        idle = IdleCluster(self.model.protocol, config)
+        rate = estimate_rate(idle, effort, leaders=list(alike.values()))
         return dataclasses.replace(rate, high=min(rate.high, _UNCONVERGED_MARGIN * rate.value))
 
     # --- stalls -----------------------------------------------------------------------------------

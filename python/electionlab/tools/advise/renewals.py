@@ -9,8 +9,8 @@ import dataclasses
 
 import numpy as np
 
+from electionlab.sweeps.deadlines import MONTH_MS
 from electionlab.sweeps.estimates import Array, Estimate
-from electionlab.sweeps.needless import MONTH_MS
 from electionlab.tools.advise.conditions import Conditions, Stalls
 from electionlab.tools.advise.costs import HOURS_PER_MONTH, Rate
 from electionlab.tools.advise.systems import Renewals
