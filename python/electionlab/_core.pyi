@@ -488,7 +488,7 @@ class Cluster:
         """
 class StopFlag:
     """
-    Lets another thread end `split_trials` early.
+    Lets another thread end an estimator's trials early.
     """
     def __init__(self) -> None:
         ...
@@ -679,7 +679,7 @@ def run_watched(work: collections.abc.Callable[..., typing.Any], check: collecti
     """
     Returns work(). During long events, the engine calls check(), which may raise.
     """
-def sample_silences(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], request: dict[str, typing.Any]) -> list[typing.Any]:
+def sample_silences(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], request: dict[str, typing.Any], stop: StopFlag) -> list[typing.Any]:
     """
     Samples runs with forced silences, and returns the arrays weights, leaderless, choices and times_ms. sweep/silences.h describes them and the request.
     """

@@ -12,3 +12,4 @@ from .samplers import grid as grid
 from .samplers import zipped as zipped
 from .splitting import Tail as Tail
 from .splitting import tail as tail
+from .tradeoff_run import tradeoff as tradeoff

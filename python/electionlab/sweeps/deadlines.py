@@ -102,7 +102,9 @@ class _Path:
 
     def __init__(self, links: Sequence[Mapping[str, Any]], times_ms: Array) -> None:
         self.step_ms = float(times_ms[1])
-        self.is_ordered = any(link["fifo"] or link["retransmission_timeout_ms"] for link in links)
+        self.is_ordered = any(
+            link["fifo"] or link.get("retransmission_timeout_ms") for link in links
+        )
         self.shortest_ms = self.loss = 0.0
         parts = []
         for link in links:
@@ -112,7 +114,7 @@ class _Path:
             parts.append(np.minimum(1, delay * (1 + link["duplicate_probability"])))
             if held := link["reorder_probability"]:
                 parts.append(chance_above(held, link["reorder_delay_ms"], times_ms))
-            if timeout_ms := link["retransmission_timeout_ms"]:
+            if timeout_ms := link.get("retransmission_timeout_ms"):
                 parts.append(chance_of_resends(link["loss_probability"], timeout_ms, times_ms))
             else:
                 self.loss += (1 - self.loss) * link["loss_probability"]

@@ -61,6 +61,10 @@ _EVENTS_PER_S, _PYTHON_EVENTS_PER_S = 10**7, 10**5
 MAX_COUNT_EVENTS = 10**13
 
 
+class NoLeaderError(ValueError):
+    """The cluster has no leader that a silence could depose, so it has no rate."""
+
+
 @explained
 def needless_elections(
     protocol: Protocol | UserProtocol,
@@ -194,7 +198,7 @@ class Effort:
     count_events: int
     relative_error: float
     max_trials: int
-    negligible: float = 0.0
+    negligible: float = 1e-15
     limit: float | None = None
 
     def decides(self, low: float, high: float) -> bool:
@@ -256,7 +260,7 @@ def _estimate(
         if elections >= _MIN_EFFECTIVE_ELECTIONS and settled:
             if (precise and not may_differ) or effort.decides(counted.low, counted.high):
                 return counted
-        elif not elections and is_safe:
+        elif (is_safe and not elections) or effort.decides(0, counted.high):
             break
     if bound < counted.low:
         bound = math.inf  # The cluster never becomes idle, so its deadlines say nothing.
@@ -288,13 +292,15 @@ def _estimate(
 
 
 def _counting_plan(effort: Effort, sampler: _Sampler) -> list[float]:
-    """Returns the numbers of events of a short count and of a long one."""
-    most = effort.count_events
-    short = min(most, events_per_second(sampler.idle.protocol)) / 10
+    """Returns the numbers of events of ever longer counts."""
+    most, usual = effort.count_events, events_per_second(sampler.idle.protocol)
     # A count that cannot reach down to the limit is no use for showing that a rate is within it.
     if effort.limit is not None and most < _events_to_exclude(sampler, effort.limit):
-        return [short] if most else []
-    return [short, most] if most else []
+        most = min(most, usual)
+    plan = [most / 10, most] if most else []
+    while plan and plan[0] > usual / 2:
+        plan.insert(0, plan[0] / 10)
+    return plan
 
 
 def _events_to_exclude(sampler: _Sampler, rate: float) -> float:
@@ -479,7 +485,7 @@ def _usual_leaders(idle: IdleCluster) -> tuple[list[Label], bool]:
                 break
     found = [node for node in protocol.labels if node in stable]
     if not found:
-        raise ValueError(f"protocol={protocol!r}: must keep a leader on a perfect network")
+        raise NoLeaderError(f"protocol={protocol!r}: must keep a leader on a perfect network")
     # Other nodes would keep the lead too, but an election gives it to the usual leader.
     return {"highest": found[-1:], "lowest": found[:1]}.get(usual, found), differ and len(found) > 1
 
@@ -652,9 +658,9 @@ class _Sampler:
             lost.append(span)
             wait_ms = 0.37 * (attempt + 1) * lost[0]
         if not lost:
-            raise ValueError(
-                f"protocol={self.idle.protocol!r}: must have a leader that steps down or gets a rival "
-                "when it is cut off, as protocols with heartbeats or leases do"
+            raise NoLeaderError(
+                f"protocol={self.idle.protocol!r}: must have a leader that steps down or gets a "
+                "rival when it is cut off, as protocols with heartbeats or leases do"
             )
         return cluster, float(np.quantile(lost, 0.7))
 

@@ -94,7 +94,7 @@ def _causes(work: Work, typical_ms: float, above_ms: float) -> Iterator[_Cause]:
         yield _Cause(name, partial(chance_above, loss, math.inf), True)
         for timeout_ms in resends:
             name = f"TCP's retransmissions (loss_probability={loss:g})"
-            yield _Cause(name, partial(_chance_of_resends, loss, timeout_ms))
+            yield _Cause(name, partial(chance_of_resends, loss, timeout_ms))
     end_ms = above_ms + max((np.max(m["at_ms"]) for m in work.experiment["moments"]), default=0)
     for plan in given("plan"):
         name = f"the fault {Action(action='at_random', plan=plan)!r}"
@@ -131,9 +131,9 @@ def chance_above(chance: float, delay: Any, ms: Any, extra_ms: float = 0) -> Any
     return chances if np.ndim(ms) else float(chances)
 
 
-def _chance_of_resends(loss: float, timeout_ms: float, ms: float) -> float:
-    """Returns the probability that TCP, which doubles its timeout, delays a message by ``ms``."""
-    return loss ** math.ceil(math.log2(1 + ms / timeout_ms))
+def chance_of_resends(loss: float, timeout_ms: float, ms: Any) -> Any:
+    """Returns the probability that TCP, which doubles its timeout, adds more than ``ms``."""
+    return loss ** (1 + np.floor(np.log2(1 + ms / timeout_ms)))
 
 
 def _lossier(config: Mapping[str, Any], extra: float) -> dict[str, Any]:

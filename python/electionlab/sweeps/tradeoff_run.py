@@ -1,0 +1,355 @@
+"""Implements `tradeoff`, which weighs fast failover against needless elections.
+
+It first estimates both roughly at every point. It then works only on the points that could still be
+chosen. What it does next depends only on results, so threads and executors do not change them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import math
+import warnings
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from electionlab import _core
+from electionlab._util.call_errors import explained
+from electionlab._util.pool import Pool
+from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, partial_result
+from electionlab._util.validation import UsageWarning, real_number, user_stacklevel, whole_number
+from electionlab.experiments import Experiment
+from electionlab.model.network import Machine, Network
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import OptionsByNode, Protocol
+from electionlab.sweeps import needless, split_brain
+from electionlab.sweeps.choice import (
+    ACCEPTABLE,
+    UNDECIDED,
+    UNFINISHED,
+    Setting,
+    Tradeoff,
+    choose,
+    verdict,
+)
+from electionlab.sweeps.chunks import POLL_S
+from electionlab.sweeps.estimates import (
+    Estimate,
+    Statistic,
+    check_statistic,
+    difference,
+    threshold_of,
+)
+from electionlab.sweeps.result import Sweep
+from electionlab.sweeps.run import Precision, requested_measures, sweep, warnings_of
+from electionlab.sweeps.samplers import points_of
+
+if TYPE_CHECKING:
+    import os
+
+#: Settings whose failovers cannot be told apart get up to this many times the trials.
+_MAX_GROWTH = 16
+#: How many undecided settings are refined together. If one is acceptable, slower ones are not.
+_BATCH = 4
+_ROUGH_TRIALS = 6000
+_UNKNOWN = Estimate(math.nan, 0.0, math.inf, 0, 0)
+_INDEPENDENT = (
+    "The rates assume that messages are lost and delayed independently of each other. Outages of "
+    "a link and pauses of a node add to them."
+)
+_FAULTS = (
+    "faults apply only to the failovers, so the needless elections that they cause are missing"
+)
+
+
+@explained
+def tradeoff(
+    protocol: Protocol | UserProtocol | Callable[..., Protocol | UserProtocol] | None = None,
+    over: Mapping[str, Any] | Sequence[Mapping[str, Any]] = (),
+    *,
+    tolerated_per_month: float = 1.0,
+    statistic: Statistic = "p99",
+    measure: str | None = None,
+    experiment: Experiment | Callable[..., Experiment] | None = None,
+    network: Network | Callable[..., Network] | None = None,
+    machine: Machine | Callable[..., Machine] | None = None,
+    machines: Mapping[Any, Machine] | Callable[..., Mapping[Any, Machine]] | None = None,
+    options: OptionsByNode | Callable[..., OptionsByNode] | None = None,
+    faults: Any = (),
+    trials: int = 2000,
+    first_trial: int = 0,
+    seed: int = 0,
+    measures: Sequence[str] | None = None,
+    common_random_numbers: bool = False,
+    until: Precision | None = None,
+    max_trials: int = 50_000,
+    count_events: int | None = None,
+    threads: int = 0,
+    executor: Any = None,
+    save: str | os.PathLike[str] | None = None,
+    resume: bool = False,
+    progress: bool | CountCallback | None = None,
+) -> Tradeoff:
+    """Finds the setting with the fastest failover among those with few enough needless elections.
+
+    It runs a `sweep` for the failovers, and estimates `needless_elections` at each point. A setting
+    is acceptable if the upper end of its rate is within the limit, all of its failovers finish, and
+    it has two leaders no more often than the safest point, within noise. A setting that cannot be
+    chosen may have a wide interval or only a bound. The rates assume independent losses.
+
+    Args:
+        protocol: As for `sweep`. It must replace a leader that has gone silent.
+        over: The settings to choose from, as for `sweep`.
+        tolerated_per_month: How many needless elections in 30 days you accept; above 0.
+        statistic: The statistic of the failover, such as "median", "mean", "p99.9" or a function.
+        measure: The time that counts as the failover. By default it is the time that the
+            experiment waits for, which is usually "agreed_ms".
+        experiment: As for `sweep`. Its ``warm_up_ms`` also applies to the rates.
+        network: As for `sweep`.
+        machine: As for `sweep`.
+        machines: As for `sweep`.
+        options: As for `sweep`.
+        faults: As for `sweep`. They apply only to the failovers.
+        trials: The number of failovers at each point. Acceptable settings that cannot be told from
+            the fastest get up to 16 times as many, unless ``until`` is given.
+        first_trial: As for `sweep`.
+        seed: The same seed gives the same result.
+        measures: Further measures to keep in the result's ``sweep``, by default all.
+        common_random_numbers: As for `sweep`.
+        until: As for `sweep`.
+        max_trials: As for `needless_elections`, at a point on which the choice depends.
+        count_events: Likewise. The default is 100 million, or a million with code in Python.
+        threads: As for `sweep`.
+        executor: As for `sweep`. It also estimates the rates.
+        save: A journal of the failovers, as for `sweep`. The rates are not saved.
+        resume: As for `sweep`.
+        progress: As for `sweep`. A function gets the numbers of finished and planned estimates.
+
+    Returns:
+        The table and the figure. Its ``best`` is None if no setting is acceptable.
+
+    Raises:
+        ValueError: An argument is invalid, or the protocol does not notice a silent leader.
+        KeyboardInterrupt: Ctrl-C was pressed. `electionlab.partial_result` has what was finished.
+
+    Warns:
+        UsageWarning: Some trials violated an invariant, or ``faults`` were given.
+
+    Example:
+        >>> import electionlab as el
+        >>> over = {"election_timeout_ms": [(150, 300), (300, 450), (600, 750)]}
+        >>> result = el.sweeps.tradeoff(el.Raft(3), over, network=el.Network(loss_probability=0.02))
+        >>> result.best.values
+        {'election_timeout_ms': (300, 450)}
+    """
+    limit = real_number("tolerated_per_month", tolerated_per_month, above=0)
+    check_statistic(statistic)
+    if threshold_of(statistic) is not None:
+        raise ValueError(f"statistic={statistic!r}: must give a time, as 'p99' or 'mean' does")
+    if measure is not None and not (isinstance(measure, str) and measure.endswith("_ms")):
+        raise ValueError(f"measure={measure!r}: must name a time, such as 'elected_ms'")
+    if count_events is not None:
+        count_events = whole_number("count_events", count_events, 0, needless.MAX_COUNT_EVENTS)
+    max_trials = whole_number("max_trials", max_trials, 1000, 10**9)
+    if measures is not None:
+        measure = measure or "agreed_ms"
+        measures = [*requested_measures(measures, None), measure, "split_brain_ms"]
+    run_sweep = partial(
+        sweep,
+        protocol,
+        experiment=experiment,
+        network=network,
+        machine=machine,
+        machines=machines,
+        options=options,
+        faults=list(faults) if isinstance(faults, Iterator) else faults,
+        seed=seed,
+        measures=measures,
+        common_random_numbers=common_random_numbers,
+        until=until,
+        threads=threads,
+        executor=executor,
+        save=save,
+    )
+    with count_progress(progress, "estimate") as on_progress:
+        search = _Search(limit, statistic, measure, max_trials, count_events, on_progress)
+        with keep_on_ctrl_c(search.so_far):
+            search.start(
+                partial(run_sweep, trials=trials, first_trial=first_trial, resume=resume), over
+            )
+            with contextlib.closing(Pool[int](executor, threads)) as pool:
+                search.estimate_rates(pool, range(len(search.sweep)))
+                while True:
+                    if points := search.undecided():
+                        search.estimate_rates(pool, points)
+                    elif until is None and (points := search.tied(_MAX_GROWTH * trials)):
+                        search.add_failovers(
+                            partial(run_sweep, resume=save is not None), points, first_trial
+                        )
+                    else:
+                        break
+    for warning in filter(None, [search.sweep._violation_warning(), _FAULTS * search.has_faults]):
+        warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
+    # Bad settings are expected here, so what `sweep` would warn of is only noted.
+    return search.result(*(f"{s[0].upper()}{s[1:]}." for s in warnings_of(search.sweep, until)))
+
+
+@dataclasses.dataclass
+class _Search:
+    """The estimates so far, and the steps that improve them. A point is an index of ``sweep``."""
+
+    limit: float
+    statistic: Statistic
+    measure: str | None
+    max_trials: int
+    count_events: int | None
+    on_progress: CountCallback
+    sweep: Sweep = dataclasses.field(init=False)
+    failovers: list[Estimate] = dataclasses.field(default_factory=list)
+    rates: dict[int, Estimate] = dataclasses.field(default_factory=dict)
+    refined: set[int] = dataclasses.field(default_factory=set)
+    finished: int = 0
+
+    def start(self, run_sweep: Callable[..., Sweep], over: Any) -> None:
+        """Estimates the failovers of all points."""
+        values = points_of(over or [{}])
+        self.sweep = self._run(run_sweep, values, later=len(values))
+        self.failovers = [self._failover(point) for point in range(len(values))]
+
+    def _run(self, run_sweep: Callable[..., Sweep], values: Sequence[Any], later: int = 0) -> Sweep:
+        before, count = self.finished, len(values)
+
+        def report(done: int, planned: int) -> None:
+            self.on_progress(before + count * done // planned, before + count + later)
+
+        self.finished += count
+        return run_sweep(values, progress=report)
+
+    def _failover(self, point: int) -> Estimate:
+        self.measure = self.sweep._measure_or_main(self.measure)
+        return self.sweep._estimate(self.measure, self.statistic, point)
+
+    def add_failovers(self, run_sweep: Callable[..., Sweep], points: list[int], first: int) -> None:
+        """Doubles the trials of points that all have the same number."""
+        done, chunks = self.sweep.trials[points[0]], list(self.sweep._chunks)
+        values = [self.sweep.points[point].values for point in points]
+        more = self._run(partial(run_sweep, first_trial=first + done, trials=done), values)
+        for point, added in zip(points, more._chunks, strict=True):
+            chunks[point] += added
+        self.sweep = dataclasses.replace(self.sweep, _chunks=tuple(chunks), _cache={})
+        for point in points:
+            self.failovers[point] = self._failover(point)
+
+    def estimate_rates(self, pool: Pool[int], points: Sequence[int]) -> None:
+        """Estimates the rates of some points, roughly at first and thoroughly the second time."""
+        waiting, planned, stop = list(points), self.finished + len(points), _core.StopFlag()
+        where = (math.ceil(pool.slots / len(points)), stop) if pool.is_local else (1,)
+        errors = []
+        try:
+            while waiting or pool.busy:
+                while waiting and pool.busy < pool.slots:
+                    point = waiting.pop(0)
+                    pool.submit(point, needless.estimate_rate, *self._job(point), *where)
+                if ended := pool.next(POLL_S):
+                    point, future = ended
+                    if point in self.rates:
+                        self.refined.add(point)
+                    try:
+                        self.rates[point] = future.result()
+                    except needless.NoLeaderError as error:
+                        self.rates[point] = dataclasses.replace(_UNKNOWN, warning=f"{error}.")
+                        errors.append(error)
+                    self.finished += 1
+                self.on_progress(self.finished, planned)
+        finally:
+            stop.set()
+        if len(errors) == len(self.sweep) and not any(one.censored for one in self.failovers):
+            raise errors[0]
+
+    def _job(self, number: int) -> tuple[needless.IdleCluster, needless.Effort]:
+        point, rough = self.sweep.points[number], self.rates.get(number)
+        assert point.work is not None
+        assert point.protocol is not None
+        usual = needless.events_per_second(point.protocol)
+        events = 10 * usual if self.count_events is None else self.count_events
+        error, trials, seed = 0.03, self.max_trials, point.seed
+        if rough is None:
+            # The second estimate has other random numbers, because a choice favours lucky ones.
+            error, trials, seed = 0.3, min(trials, _ROUGH_TRIALS), seed ^ 1
+            events = min(events, usual // 10)
+        elif rough.high < self.limit / 2:
+            events = min(events, usual)
+        config = {**point.work.config, "seed": seed, "actions": []}
+        idle = needless.IdleCluster(point.protocol, config, point.warm_up_ms)
+        return idle, needless.Effort(events, error, trials, limit=self.limit)
+
+    def settings(self) -> list[Setting]:
+        """Returns what is known of each point."""
+        shares = split_brain.shares(self.sweep)
+        worse = split_brain.worse_than_safest(shares)
+        return [
+            Setting(
+                point.values,
+                self.failovers[k],
+                self.rates.get(k, _UNKNOWN),
+                shares[k] if shares[k].trials else None,
+                "two leaders" if worse[k] else UNFINISHED if self.failovers[k].censored else "",
+                point.protocol,
+            )
+            for k, point in enumerate(self.sweep.points)
+        ]
+
+    def _contenders(self, *verdicts: str) -> list[int]:
+        """Returns the points with these verdicts that may be as fast as the best, fastest first."""
+        settings = self.settings()
+        best = choose(settings, self.limit)
+        found = (
+            point
+            for point, one in enumerate(settings)
+            if verdict(one, self.limit) in verdicts
+            and not (best and difference(one.failover_ms, best.failover_ms).low > 0)
+        )
+        return sorted(found, key=lambda point: self.failovers[point].value)
+
+    def undecided(self) -> list[int]:
+        """Returns the next points whose rate is still rough, although the choice depends on it."""
+        points = [*self._contenders(UNDECIDED), *self._contenders(ACCEPTABLE)[:1]]
+        return [point for point in points if point not in self.refined][:_BATCH]
+
+    def tied(self, most_trials: int) -> list[int]:
+        """Returns the next points that need more failovers to tell which of them is the fastest."""
+        trials = {point: self.sweep.trials[point] for point in self._contenders(ACCEPTABLE)}
+        fewest = min(trials.values()) if len(trials) > 1 else 0
+        return [point for point, count in trials.items() if count == fewest < most_trials]
+
+    @property
+    def has_faults(self) -> bool:
+        """Whether some point has actions, which its rate leaves out."""
+        return any(point.definition["config"]["actions"] for point in self.sweep.points)
+
+    def result(self, *notes: str) -> Tradeoff:
+        """Returns the answer, with the reasons for care that bear on the choice."""
+        assert self.measure is not None
+        found = Tradeoff(
+            tuple(self.settings()), self.limit, self.measure, self.statistic, self.sweep
+        )
+        for point in self._contenders(UNDECIDED)[:1]:
+            setting = found.settings[point]
+            why = (
+                setting.needless_per_month.warning or "The rate is too close to the limit to tell."
+            )
+            notes += (f"At {found.label(setting)}: {why}",) if point in self.rates else ()
+        if best := found.best:
+            if doubt := best.failover_ms.warning:
+                notes += (f"The failover of the best setting needs care: {doubt}.",)
+            if best.split_brain is None:
+                notes += ("The experiment does not measure whether two nodes lead at once.",)
+        notes += (f"The {_FAULTS}.",) * self.has_faults
+        return dataclasses.replace(found, notes=(*notes, _INDEPENDENT))
+
+    def so_far(self) -> Any:
+        """Returns the result after Ctrl-C. Until all points have failovers, it is a `Sweep`."""
+        if not self.failovers:
+            return partial_result()
+        return self.result("The call was interrupted, so some estimates are rough or missing.")
