@@ -152,7 +152,9 @@ def with_measured(rng: Random, setup: dict[str, Any], delay: delays.Delay) -> di
     return setup | {"network": dataclasses.replace(setup["network"], **given)}
 
 
-def draw_setup(rng: Random, protocol: Any, typical_ms: float, loss: float) -> dict[str, Any]:
+def draw_setup(
+    rng: Random, protocol: Any, typical_ms: float, loss: float, *, outliers: bool = True
+) -> dict[str, Any]:
     """Draws links and machines for a protocol whose failover takes about ``typical_ms``."""
     delay_ms = min(round(typical_ms * log_uniform(rng, 0.004, 0.05), 1), 80)
     heavy = rng.choice([delays.pareto(delay_ms, 2.5), delays.lognormal(delay_ms, 1)])
@@ -175,7 +177,7 @@ def draw_setup(rng: Random, protocol: Any, typical_ms: float, loss: float) -> di
         stall: dict[str, Any] = {rng.choice(["write_delay_ms", "timer_lateness_ms"]): heavy}
         machine = el.Machine(**stall)
         setup.update({"machine": machine} if rng.random() < 0.7 else {"machines": {2: machine}})
-    if rng.random() < 0.4:
+    if outliers and rng.random() < 0.4:
         outlier_ms, share = typical_ms * log_uniform(rng, 0.5, 20), log_uniform(rng, 2e-5, 2e-3)
         return with_measured(rng, setup, draw_measured(rng, delay_ms, outlier_ms, share))
     return setup
@@ -215,7 +217,7 @@ def count_rare_cause(rng: Random, protocol: Any, warm_up: Any, typical_ms: float
 
     This is the hardest case for splitting, and rates that are drawn blindly seldom produce it.
     """
-    setup = draw_setup(rng, protocol, typical_ms, rng.choice([0, 0, 0.01]))
+    setup = draw_setup(rng, protocol, typical_ms, rng.choice([0, 0, 0.01]), outliers=False)
     crash = el.experiments.leader_crash(horizon_ms=100 * typical_ms, **warm_up)
     base = {"protocol": protocol, "experiment": crash, **setup}
     above_ms = float(failovers_ms(TRIALS // 4, rng.getrandbits(60), **base)[-1])
