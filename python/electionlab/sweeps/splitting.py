@@ -505,7 +505,8 @@ def _reliability_warning(
             "from plain trials. To narrow it, count more trials with el.sweep(...) and the "
             f"statistic el.sweeps.above({above_ms:g}); a probability p needs about 10 / p trials"
         )
-    elif error > goal:
+    # One run that met an outlier by luck can lift even a lower bound above the truth.
+    if error > goal and not last.at_most:
         found.append(
             f"the standard error is still {error:.0%} after {len(done)} repetitions, so the "
             "value is unreliable; raise particles= or max_repetitions="
