@@ -8,6 +8,8 @@
 
 #include <pybind11/pybind11.h>
 
+#include "electionlab/sim/watchdog.h"
+
 namespace electionlab::bindings {
 
 class BatchSizer {
@@ -31,6 +33,7 @@ class BatchSizer {
         if (PyErr_CheckSignals() != 0) {
             throw pybind11::error_already_set();
         }
+        Watchdog::check_now();  // only the main thread receives signals
     }
 
  private:

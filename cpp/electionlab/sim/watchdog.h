@@ -27,6 +27,13 @@ class Watchdog {
         }
     }
 
+    /// Like `poll`, for a loop in which every round is long.
+    static void check_now() {
+        if (current_ != nullptr) {
+            current_->check_();
+        }
+    }
+
  private:
     static inline thread_local Watchdog* current_ = nullptr;
     std::function<void()> check_;

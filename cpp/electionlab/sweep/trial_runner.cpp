@@ -10,6 +10,7 @@
 #include "electionlab/core/random.h"
 #include "electionlab/sim/livelock_guard.h"
 #include "electionlab/sim/waits.h"
+#include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
 namespace {
@@ -231,6 +232,7 @@ bool TrialRunner::run_until(Simulation& simulation, Instant until, const Stop& s
         if (cancelled_->load(std::memory_order_relaxed)) {
             return false;
         }
+        Watchdog::check_now();  // nobody sets `cancelled_` if the trials run on the calling thread
         if (simulation.protocol().has().side_effects) {
             // Check for a livelock, in which events keep running but time never advances. Only
             // protocols written in Python declare side effects, so only they are checked.

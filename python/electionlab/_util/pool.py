@@ -7,9 +7,10 @@ import queue
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import Executor, Future
+from concurrent.futures import CancelledError, Executor, Future
 from typing import Any, Generic, TypeVar
 
+from electionlab import _core
 from electionlab._util import system
 
 Tag = TypeVar("Tag")
@@ -51,6 +52,7 @@ class Pool(Generic[Tag]):
         self.is_local = executor is None
         self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
         self.stopping = threading.Event()
+        self._is_closed = False
         self._finished: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
         self._in_flight: dict[Future[Any], tuple[Tag, tuple[Any, ...], int]] = {}
         self._executor: Executor = executor
@@ -81,7 +83,14 @@ class Pool(Generic[Tag]):
 
     def submit(self, tag: Tag, function: Callable[..., Any], *args: Any) -> None:
         """Submits ``function(*args)``. The tag stays in this process, and `next` returns it."""
-        self._submit(tag, (function, *args), 0)
+        call = (function, *args)
+        if self.is_local:
+            call = (_core.run_watched, lambda: function(*args), self._abort_if_closed)
+        self._submit(tag, call, 0)
+
+    def _abort_if_closed(self) -> None:
+        if self._is_closed:
+            raise CancelledError
 
     def _submit(self, tag: Tag, call: tuple[Any, ...], losses: int) -> None:
         future = self._executor.submit(*call)
@@ -115,7 +124,8 @@ class Pool(Generic[Tag]):
                 del self._in_flight[future]
 
     def close(self) -> None:
-        """Stops without waiting. Jobs that are still running finish in the background."""
+        """Stops without waiting. Local jobs are aborted when they next run the engine."""
+        self._is_closed = True
         self.stop()
         if self.is_local:
             self._executor.shutdown(wait=False, cancel_futures=True)

@@ -1,17 +1,21 @@
-"""Sweeps on other executors: threads, processes, loky, and Dask with a killed worker."""
+"""Sweeps on other executors: threads, processes, loky, and Dask with late and killed workers."""
 
 from __future__ import annotations
 
+import contextlib
 import multiprocessing
-import os
-import warnings
+import re
+import subprocess
+import sys
 from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 import electionlab as el
+from tests.support import ROOT
 from tests.waiting import DEADLINE_S, wait_until
 
 SWEEP: dict[str, Any] = {
@@ -103,51 +107,53 @@ def test_loky_gives_the_same_result() -> None:
 
 @pytest.mark.slow
 @pytest.mark.needs("processes")
-def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) -> None:
-    """A scheduler, and two worker processes of which one is killed in the middle."""
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore")
-        import dask.config
-        import psutil
-        from distributed import Client, LocalCluster
+@pytest.mark.filterwarnings("ignore")
+def test_the_guides_dask_workers_may_join_late_and_die(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    import dask.config
+    from distributed import Client
 
-        killed: list[int] = []
-        timeouts = ("connect", "tcp")
-        with (
-            dask.config.set({f"distributed.comm.timeouts.{name}": DEADLINE_S for name in timeouts}),
-            LocalCluster(
-                n_workers=2,
-                threads_per_worker=1,
-                processes=True,
-                dashboard_address=None,
-                silence_logs=50,
-                local_directory=str(tmp_path),
-            ) as cluster,
-            Client(cluster) as client,
-        ):
-            workers = client.run(os.getpid)
-            small = run(executor=client.get_executor(), trials=100)
-            assert small.digest == run(trials=100).digest
+    guide = (ROOT / "docs/guides/research.md").read_text(encoding="utf-8")
+    blocks = re.findall(r"```\w+\n(.*?)```", guide.split("## Run a long sweep")[1], re.DOTALL)
+    local, commands, remote = blocks[:3]
+    scheduler, worker = commands.splitlines()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("DASK_TEMPORARY_DIRECTORY", str(tmp_path))
+    monkeypatch.setattr("electionlab._util.pool.RECOUNT_S", 0)
+    monkeypatch.setattr("electionlab.sweeps.chunks.MAX_TRIALS", 300)
+    with contextlib.ExitStack() as stack:
 
-            def kill(done: int, planned: int) -> None:
-                if not killed and done > planned // 8:
-                    killed.append(next(iter(workers.values())))
-                    psutil.Process(killed[0]).kill()
-
-            path = tmp_path / "run.journal"
-            far = run(executor=client, progress=kill, save=path, trials=6_000)
-            assert killed
-            assert not far.interrupted
-            # Dask replaces the worker, and cannot shut down cleanly in the middle of that.
-            wait_until(
-                lambda: (
-                    len(cluster.scheduler.workers) == 2
-                    and not workers.keys() <= cluster.scheduler.workers.keys()
-                ),
-                "the killed worker is replaced",
+        def start(command: str) -> subprocess.Popen[bytes]:
+            process = stack.enter_context(
+                subprocess.Popen([sys.executable, "-m", *command.split()])
             )
-    near = run(trials=6_000)
+            stack.callback(process.kill)
+            return process
+
+        start(scheduler)
+        wait_until(Path("dask.json").exists, "the scheduler listens")
+        stack.enter_context(dask.config.set({"distributed.comm.timeouts.connect": DEADLINE_S}))
+        client = stack.enter_context(Client(scheduler_file="dask.json"))
+        workers: list[subprocess.Popen[bytes]] = []
+        submit = mock.Mock(wraps=client.submit)
+        monkeypatch.setattr(client, "submit", submit)
+        submitted: list[int] = []
+
+        def join_and_die(done: int, planned: int) -> None:
+            submitted.append(submit.call_count)
+            if not workers:
+                workers.extend(start(f"{worker} --nthreads 3") for _ in range(2))
+                client.wait_for_workers(2, DEADLINE_S)
+            elif done > planned // 8:
+                workers[0].kill()
+
+        far = run(executor=client, progress=join_and_die, save="run.journal")
+        assert submitted[:2] == [2, 12]  # two batches for each thread
+        assert run(executor=client.get_executor(), trials=20).digest == run(trials=20).digest
+        exec(local + remote, {"el": el})
+    near = run()
     assert far.digest == near.digest
-    far.to_parquet(tmp_path / "far.parquet")
-    near.to_parquet(tmp_path / "near.parquet")
-    assert (tmp_path / "far.parquet").read_bytes() == (tmp_path / "near.parquet").read_bytes()
+    far.to_parquet("far.parquet")
+    near.to_parquet("near.parquet")
+    assert Path("far.parquet").read_bytes() == Path("near.parquet").read_bytes()
