@@ -11,6 +11,7 @@ import dataclasses
 import math
 import warnings
 from collections.abc import Callable, Mapping, Sequence
+from concurrent import futures
 from typing import Any
 
 import numpy as np
@@ -50,6 +51,8 @@ _LEARNING_ROUNDS = 4
 _MIN_EFFECTIVE_ELECTIONS = 30
 #: Counting uses at least this many independent runs, whose spread gives its interval.
 _COUNTED_RUNS = 6
+#: The engine takes times of up to 1e9 ms, and a run needs room for its warm-up.
+_MAX_RUN_MS = 9e8
 #: The delays of a machine, and the rows of a trace for which they are drawn.
 _STALL_SETTINGS = {
     "write_delay_ms": "write",
@@ -226,11 +229,20 @@ def estimate_rate(
         leaders, differ = _usual_leaders(idle)
     flag = stop or _core.StopFlag()
     with system.thread_pool(system.usable_threads(threads)) as pool:
+
+        def parallel_map(function: Callable[..., Any], *columns: Any) -> list[Any]:
+            jobs = [pool.submit(function, *row) for row in zip(*columns, strict=True)]
+            # On Windows, Ctrl-C does not end a wait that has no timeout.
+            while futures.wait(jobs, timeout=0.1).not_done:
+                pass
+            return [job.result() for job in jobs]
+
         try:
-            samplers = [_Sampler(idle, node, pool.map, flag) for node in leaders]
+            samplers = [_Sampler(idle, node, parallel_map, flag) for node in leaders]
             return _estimate(idle, samplers, differ, effort)
         except KeyboardInterrupt:
             flag.set()
+            pool.shutdown(cancel_futures=True)
             raise
 
 
@@ -288,7 +300,8 @@ def _estimate(
     if can_count:
         remedy = _cost_of_counting(samplers[0], high, effort, at_most=at_most)
     warning = f"{rate.warning} {remedy}".rstrip()
-    return Estimate(value, min(rate.low, value), high, rate.trials, 0, False, warning, at_most)
+    low = min(rate.low if may_differ else max(rate.low, counted.low), value)
+    return Estimate(value, low, high, rate.trials, 0, warning=warning, at_most=at_most)
 
 
 def _counting_plan(effort: Effort, sampler: _Sampler) -> list[float]:
@@ -355,9 +368,9 @@ def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, 
     Returns the monthly rate, the count, and the largest share of a run that had no election.
     """
     total_ms = events / samplers[0].events_per_ms
-    least = max(_COUNTED_RUNS, total_ms / MONTH_MS)
+    least = max(_COUNTED_RUNS, total_ms / _MAX_RUN_MS)
     runs = list(samplers) * math.ceil(least / len(samplers))
-    span_ms = min(max(total_ms / len(runs), 20 * runs[0].longest_ms), MONTH_MS)
+    span_ms = min(max(total_ms / len(runs), 20 * runs[0].longest_ms), _MAX_RUN_MS)
     times = list(runs[0].map(lambda run: runs[run].count(run, span_ms), range(len(runs))))
     counts, months = [each.size for each in times], span_ms / MONTH_MS
     longest_ms = max(np.diff(each, prepend=0, append=span_ms).max() for each in times)

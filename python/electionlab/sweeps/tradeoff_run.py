@@ -18,7 +18,13 @@ from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.pool import Pool
 from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, partial_result
-from electionlab._util.validation import UsageWarning, real_number, user_stacklevel, whole_number
+from electionlab._util.validation import (
+    UsageWarning,
+    no_such,
+    real_number,
+    user_stacklevel,
+    whole_number,
+)
 from electionlab.experiments import Experiment
 from electionlab.model.network import Machine, Network
 from electionlab.model.user_protocol import UserProtocol
@@ -228,6 +234,8 @@ class _Search:
 
     def _failover(self, point: int) -> Estimate:
         self.measure = self.sweep._measure_or_main(self.measure)
+        if self.measure not in self.sweep.measures:
+            raise no_such("measure", self.measure, self.sweep.measures)
         return self.sweep._estimate(self.measure, self.statistic, point)
 
     def add_failovers(self, run_sweep: Callable[..., Sweep], points: list[int], first: int) -> None:

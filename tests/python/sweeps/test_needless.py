@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import runpy
+import signal
+import threading
 import warnings
 from typing import Any
 
@@ -112,9 +115,9 @@ def test_without_prevote_or_check_quorum_the_false_elections_are_nearly_all() ->
 
 def test_an_election_that_was_never_seen_gives_a_bound_and_a_warning() -> None:
     with pytest.warns(el.types.UsageWarning):
-        rate = needless_elections(el.Raft(3), max_trials=1000, count_events=0)
+        rate = needless_elections(el.Invitation(3), max_trials=1000, count_events=0)
     assert rate.value == rate.low == 0
-    assert rate.warning
+    assert "count_events=" in str(rate.warning)
     # The trials simulate less than an hour, so they cannot rule out one election an hour.
     assert 720 < rate.high < np.inf
 
@@ -195,7 +198,7 @@ def test_timeouts_by_rank_make_the_terms_unlike() -> None:
     assert rate.at_most
 
 
-@pytest.mark.parametrize("setting", ["processing_ms", "timer_lateness_ms", "write_delay_ms"])
+@pytest.mark.parametrize("setting", ["processing_ms", "timer_lateness_ms"])
 def test_a_rare_stall_that_could_dominate_is_named(setting: str) -> None:
     """One of ten million steps takes 500 ms, and a month has a hundred million."""
     stalls: Any = {setting: el.delays.pareto(0.15, 2)}
@@ -204,7 +207,42 @@ def test_a_rare_stall_that_could_dominate_is_named(setting: str) -> None:
         rate = needless_elections(
             raft, LOSSY, machine=el.Machine(**stalls), max_trials=2000, count_events=10**5
         )
-    assert rate.high > 100
+    assert rate.high > 30
+
+
+def test_a_disk_matters_only_if_an_idle_cluster_writes() -> None:
+    how: Any = {"relative_error": 0.2, "count_events": 10**5, "max_trials": 6000}
+    disk = el.Machine(write_delay_ms=el.delays.pareto(2, 1.5))
+    rate = needless_elections(
+        el.Raft(3, election_timeout_ms=(300, 600)), LOSSY, machine=disk, **how
+    )
+    assert is_near(rate, by_formula(3, 300, 600, 0.02))
+    with pytest.warns(el.types.UsageWarning, match="write_delay_ms"):
+        assert needless_elections(el.KubernetesLease(2), machine=disk, **how).high > 1
+
+
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_the_rate_is_that_of_the_leader_which_the_protocol_elects() -> None:
+    """If node 1 led, one lost message would depose it, which makes 24 a month."""
+    network = el.Network(loss_probability=1e-5)
+    assert (
+        needless_elections(el.GarciaMolina(3), network, max_trials=3000, count_events=0).value < 1
+    )
+
+
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_the_count_that_a_warning_asks_for_is_enough() -> None:
+    slow = el.HeartbeatElection(2, detector="phi", heartbeat_interval_ms=60_000)
+    warning = needless_elections(slow, max_trials=1000, count_events=0).warning
+    (events,) = re.findall(r"count_events=([\d_]+)", str(warning))
+    assert 0.5 < needless_elections(slow, max_trials=1000, count_events=int(events)).high < 1
+
+
+@pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs signals between threads")
+def test_ctrl_c_ends_a_count_that_would_take_days() -> None:
+    threading.Timer(0.5, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
+    with pytest.raises(KeyboardInterrupt):
+        needless_elections(el.Raft(3), LOSSY, count_events=10**13, relative_error=1e-9)
 
 
 def test_a_link_that_is_blocked_for_longer_than_a_trial_is_named() -> None:

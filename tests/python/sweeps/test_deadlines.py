@@ -1,0 +1,112 @@
+"""The bound of the needless elections that follows from a protocol's deadlines."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab import _core
+from electionlab.cluster.cluster import make_config
+from electionlab.sweeps import intervals, needless
+from electionlab.sweeps.deadlines import MONTH_MS
+
+FAMILIES = {
+    cls.name: cls(3) for cls in (el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkRecipe, el.Lease)
+}
+DECLARING = {
+    name: protocol
+    for name, protocol in (
+        {name: cls(3) for name, cls in el.protocols.PROTOCOLS.items()}
+        | {f"preset {name}": preset.make(3) for name, preset in el.presets.items()}
+    ).items()
+    if any(protocol.facts["deadlines_ms"].values())
+}
+
+
+def bound(protocol: Any, **setup: Any) -> float:
+    idle = needless.IdleCluster(protocol, make_config(**setup, seed=0))
+    leaders, _ = needless._usual_leaders(idle)
+    samplers = [needless._Sampler(idle, node, map, _core.StopFlag()) for node in leaders]
+    return needless._deadline_bound(idle, samplers)
+
+
+def counted_at_least(protocol: Any, events: int, **setup: Any) -> float:
+    """The lower confidence limit of the monthly rate in a plain run with seed 1."""
+    cluster = el.Cluster(protocol, **setup, initial_leader=3, seed=1, record=False)
+    cluster.run(max_events=events // 10)
+    start_ms, before = cluster.now, cluster.metrics["leaderships"]
+    cluster.run(max_events=events)
+    count = cluster.metrics["leaderships"] - before
+    return intervals.of_count(count)[0] * MONTH_MS / (cluster.now - start_ms)
+
+
+@pytest.mark.parametrize("name", FAMILIES)
+def test_a_network_that_cannot_miss_a_deadline_has_a_rate_of_zero(name: str) -> None:
+    rate = el.sweeps.needless_elections(FAMILIES[name], count_events=10**5)
+    assert (rate.high, rate.warning, rate.at_most) == (0, None, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", DECLARING)
+def test_no_leader_is_lost_within_the_declared_deadlines(name: str) -> None:
+    protocol = DECLARING[name]
+    interval_ms = protocol.facts["heartbeat_interval_ms"]
+    longest_ms = 0.99 * min(
+        (ms - interval_ms * (kind != "request")) / (1 if kind == "heartbeat" else 2)
+        for kind, ms in protocol.facts["deadlines_ms"].items()
+        if ms
+    )
+    # A mix of the two extremes on ordered links makes the longest gaps.
+    network = el.Network(
+        one_way_delay_ms=0, reorder_probability=0.1, reorder_delay_ms=longest_ms, fifo=True
+    )
+    assert counted_at_least(protocol, 200_000, network=network) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FAMILIES)
+@pytest.mark.parametrize(
+    "setup",
+    [
+        {"network": el.Network(loss_probability=0.1)},
+        {"network": el.Network(loss_probability=0.001, retransmission_timeout_ms=300)},
+        {"network": el.Network(one_way_delay_ms=el.delays.lognormal(3, 1.3), fifo=True)},
+        {"machine": el.Machine(timer_lateness_ms=el.delays.hyperexponential(0.1, 300, 0.001))},
+        {"machine": el.Machine(processing_ms=el.delays.hyperexponential(0.1, 300, 0.001))},
+    ],
+    ids=["loss", "tcp", "tail", "timers", "processor"],
+)
+def test_the_bound_is_above_the_count(name: str, setup: Any) -> None:
+    assert counted_at_least(FAMILIES[name], 500_000, **setup) <= bound(FAMILIES[name], **setup)
+
+
+def test_the_bound_counts_the_heartbeats_that_must_be_lost() -> None:
+    """Six heartbeats fit into 320 ms. Each of two followers can start three elections."""
+    raft, network = el.Raft(3, election_timeout_ms=(320, 420)), el.Network(loss_probability=0.02)
+    by_hand = 3 * 2 * MONTH_MS / 50 * 0.02**6
+    assert bound(raft, network=network) == pytest.approx(by_hand, rel=0.05)
+
+
+@pytest.mark.parametrize(
+    "setup",
+    [
+        {"options": {2: {"election_timeout_ms": (54, 3000)}}},
+        {"network": el.Network(links={(3, 1): el.Link(one_way_delay_ms=(5, 120))})},
+        {"machines": {2: el.Machine(timer_lateness_ms=(0, 100))}},
+        {"machine": el.Machine(clock_drift_ppm=(-490_000, 490_000))},
+    ],
+)
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_one_node_or_link_that_can_miss_a_deadline_rules_out_zero(setup: Any) -> None:
+    assert bound(el.Raft(3), **setup) > 0
+
+
+def test_a_timeout_policy_has_no_deadlines() -> None:
+    class Hasty(el.TimeoutPolicy):
+        def timeout(self, state: Any, node: Any) -> tuple[int, int]:
+            return 54, 300
+
+    assert bound(el.Raft(3, timeout_policy=Hasty())) == math.inf

@@ -1,0 +1,119 @@
+"""`tradeoff`: which setting it marks, and where it spends its effort. The seed is always 0."""
+
+from __future__ import annotations
+
+import runpy
+import signal
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab.sweeps import tradeoff
+from tests.python.sweeps.test_needless import LOSSY, by_formula
+from tests.support import ROOT
+
+CHOICES = runpy.run_path(str(ROOT / "bench/accuracy/tradeoff_choice.py"))
+CHEAP: dict[str, Any] = {"trials": 400, "count_events": 10**5, "max_trials": 4000}
+
+
+def ranges(*lows: int) -> dict[str, Any]:
+    return {"election_timeout_ms": [(low, low + 100) for low in lows]}
+
+
+def test_the_marked_range_is_the_shortest_that_the_formula_allows() -> None:
+    result = tradeoff(el.Raft(3), ranges(170, 270, 900), network=LOSSY, **CHEAP)
+    hasty, best, slow = result.settings
+    assert by_formula(3, 270, 370, 0.02) < 1 < by_formula(3, 170, 270, 0.02)
+    assert result.best is best
+    assert best.protocol == el.Raft(3, election_timeout_ms=(270, 370))
+    assert hasty.needless_per_month.low > 1
+    assert slow.needless_per_month.at_most
+    assert slow.needless_per_month.trials < 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["Bully", "Ring", "Raft", "MultiPaxos", "ZkRecipe", "Lease"])
+def test_counting_chooses_the_same_setting(name: str) -> None:
+    assert CHOICES["compare"](CHOICES["CASES"][name], seed=0, events=3 * 10**6, **CHEAP).agrees
+
+
+def test_a_faster_setting_with_two_leaders_is_not_marked() -> None:
+    result = tradeoff(
+        el.Bully(5), {"answer_timeout_ms": [5, 50]}, measure="elected_ms", measures=[], **CHEAP
+    )
+    fast, safe = result.settings
+    assert fast.failover_ms.high < safe.failover_ms.low
+    assert fast.needless_per_month.high == 0
+    assert result.best is safe
+
+
+def test_a_setting_whose_failovers_do_not_all_finish_is_not_marked() -> None:
+    crash = el.experiments.leader_crash(horizon_ms=300)
+    result = tradeoff(el.Raft(3), experiment=crash, statistic="median", **CHEAP)
+    assert not result.settings[0].failover_ms.at_least
+    assert result.best is None
+
+
+def test_the_statistic_decides_between_a_narrow_and_a_wide_range() -> None:
+    over = {"election_timeout_ms": [(150, 190), (150, 300)]}
+    for statistic, index in (("median", 0), ("p99", 1)):
+        result = tradeoff(el.Raft(5), over, statistic=statistic, **CHEAP)
+        assert result.best is result.settings[index]
+
+
+def test_only_settings_that_are_hard_to_tell_apart_get_more_failovers(tmp_path: Path) -> None:
+    over = {"election_timeout_ms": [(150, 300), (150, 300.01), (600, 750)]}
+    how = {**CHEAP, "statistic": "mean", "save": tmp_path / "journal"}
+    result = tradeoff(el.Raft(3), over, **how)
+    more, _, few = result.sweep.trials
+    assert more > few == 400
+    plain = el.sweep(el.Raft(3), trials=more)
+    assert result.settings[0].failover_ms == plain.estimate("agreed_ms", "mean")
+    assert tradeoff(el.Raft(3), over, **how, resume=True).settings == result.settings
+
+
+@pytest.mark.slow
+def test_other_processes_give_the_same_result() -> None:
+    how = {"protocol": el.Raft(3), "over": ranges(170, 270), "network": LOSSY, **CHEAP}
+    with ProcessPoolExecutor(2, get_context("spawn")) as executor:
+        assert tradeoff(**how, executor=executor).settings == tradeoff(**how, threads=1).settings
+
+
+def test_ctrl_c_keeps_the_finished_estimates() -> None:
+    def press(finished: int, planned: int) -> None:
+        assert finished <= planned
+        if finished == 3:
+            signal.raise_signal(signal.SIGINT)
+
+    with pytest.raises(KeyboardInterrupt):
+        tradeoff(el.Raft(3), ranges(150, 300), threads=1, progress=press, **CHEAP)
+    done, missing = el.partial_result().settings
+    assert done.needless_per_month.high == 0
+    assert missing.needless_per_month.trials == 0
+    assert repr(el.partial_result())
+
+
+def test_faults_are_not_left_out_of_the_rate_in_silence() -> None:
+    pauses = el.actions.at_random(el.actions.pause("follower"), every_ms=10**7, repair_after_ms=500)
+    with pytest.warns(el.types.UsageWarning, match="faults"):
+        tradeoff(el.Raft(3), faults=[pauses], **CHEAP)
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"protocol": el.ChangRoberts(3)}, "protocol=.*heartbeats"),
+        ({"tolerated_per_month": 0}, "tolerated_per_month=0"),
+        ({"statistic": "share"}, "statistic='share'"),
+        ({"measure": "messages"}, "measure='messages'"),
+        ({"measure": "agred_ms"}, "agreed_ms"),
+        ({"count_events": -1}, "count_events=-1"),
+    ],
+)
+def test_bad_input_is_explained(given: Any, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
+        tradeoff(**{"protocol": el.Raft(3), "trials": 10, **given})
