@@ -138,7 +138,8 @@ def detectors(
     """  # noqa: D301
     check_output_files(plot=plot, csv=csv)
     link = delay_like("--delay", delay) if delay else detection.JITTERY.one_way_delay_ms
-    curve = detection.detector_curve(
+    curve, interrupted = until_ctrl_c(
+        detection.detector_curve,
         detectors_of(detector),
         network=Network(one_way_delay_ms=link, loss_probability=loss),
         seed=seed,
@@ -152,13 +153,16 @@ def detectors(
     points = curve.to_dict("records")
     if as_json:
         print_json({"seed": seed, "points": points})
-        return
-    rows = [["detector", "parameter", "mean detection (ms)", "mistakes per second", "accuracy"]]
-    for row in points:
-        time, rate = detection.estimates_of(row)
-        cells = cell(time, "{:.1f}".format), cell(rate, compact), f"{row['accuracy']:.6f}"
-        rows.append([row["detector"], f"{row['parameter']} {row['value']:g}", *cells])
-    typer.echo(f"{aligned(rows)}\n\nParentheses hold 95% confidence intervals.")
+    else:
+        rows = [["detector", "parameter", "mean detection (ms)", "mistakes per second", "accuracy"]]
+        for row in points:
+            time, rate = detection.estimates_of(row)
+            cells = cell(time, "{:.1f}".format), cell(rate, compact), f"{row['accuracy']:.6f}"
+            rows.append([row["detector"], f"{row['parameter']} {row['value']:g}", *cells])
+        typer.echo(f"{aligned(rows)}\n\nParentheses hold 95% confidence intervals.")
+    if interrupted:
+        typer.echo("interrupted: showing only the finished rows", err=True)
+        raise typer.Exit(130)
 
 
 def matrix(

@@ -23,6 +23,7 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
+from electionlab._util.progress import keep_on_ctrl_c, partial_result
 from electionlab._util.text import counted
 from electionlab._util.validation import milliseconds, real_number
 from electionlab.delays import Delay, lognormal
@@ -33,7 +34,7 @@ from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.formulas import nfd_s_quality
 from electionlab.sweeps.plot_text import describe_links, links_between
-from electionlab.sweeps.run import sweep
+from electionlab.sweeps.run import Sweep, sweep
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -217,6 +218,7 @@ def detector_curve(
 
     Raises:
         ValueError: An argument is out of range; the message names it.
+        KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished rows.
     """
     require("pandas")
     import pandas as pd
@@ -225,27 +227,10 @@ def detector_curve(
     interval = milliseconds("heartbeat_interval_ms", heartbeat_interval_ms)
     experiment = watch(warm_up_ms=warm_up_ms, observe_ms=observe_ms, horizon_ms=horizon_ms)
     link, nodes = network or JITTERY, machine or Machine()
-    lines = []
-    for name, chosen in values.items():
-        if not chosen:
-            continue
-        parameter, tried = PARAMETERS[name], list(dict.fromkeys(chosen))
-        given = {**(options or {}), "detector": name, parameter: tried[0]}
-        heartbeat = make_protocol(
-            "heartbeat_election", 2, {**given, "heartbeat_interval_ms": interval}
-        )
-        found = sweep(
-            heartbeat,
-            {parameter: tried},
-            experiment=experiment,
-            network=link,
-            machine=nodes,
-            trials=trials,
-            seed=seed,
-            threads=threads,
-            progress=progress,
-        )
-        lines += [
+    lines: list[dict[str, Any]] = []
+
+    def rows_of(found: Sweep) -> list[dict[str, Any]]:
+        return [
             {
                 **_summarise_trials(
                     name,
@@ -260,14 +245,44 @@ def detector_curve(
                 "seed": seed,
             }
             for value, point in zip(tried, found, strict=True)
+            if point.trials == (trials,)
         ]
-    curve = pd.DataFrame(lines)
-    delay, loss = describe_links(links_between(link.to_config(), [(1, 2), (2, 1)]))
-    curve.attrs["caption"] = (
-        f"heartbeat {interval:g} ms, {delay}, {loss or '0 % loss'}; "
-        f"{counted(trials, 'trial')} of {experiment.observe_ms / 1000:g} s, seed {seed}"
-    )
-    return curve
+
+    def table(lines: list[dict[str, Any]]) -> pd.DataFrame:
+        curve = pd.DataFrame(lines)
+        delay, loss = describe_links(links_between(link.to_config(), [(1, 2), (2, 1)]))
+        curve.attrs["caption"] = (
+            f"heartbeat {interval:g} ms, {delay}, {loss or '0 % loss'}; "
+            f"{counted(trials, 'trial')} of {experiment.observe_ms / 1000:g} s, seed {seed}"
+        )
+        return curve
+
+    def so_far() -> pd.DataFrame | None:
+        finished = lines + (rows_of(found) if (found := partial_result()) else [])
+        return table(finished) if finished else None
+
+    for name, chosen in values.items():
+        if not chosen:
+            continue
+        parameter, tried = PARAMETERS[name], list(dict.fromkeys(chosen))
+        given = {**(options or {}), "detector": name, parameter: tried[0]}
+        heartbeat = make_protocol(
+            "heartbeat_election", 2, {**given, "heartbeat_interval_ms": interval}
+        )
+        with keep_on_ctrl_c(so_far):
+            found = sweep(
+                heartbeat,
+                {parameter: tried},
+                experiment=experiment,
+                network=link,
+                machine=nodes,
+                trials=trials,
+                seed=seed,
+                threads=threads,
+                progress=progress,
+            )
+        lines += rows_of(found)
+    return table(lines)
 
 
 @explained

@@ -82,7 +82,15 @@ def test_an_interrupted_tail_is_a_lower_bound() -> None:
     assert (found.repetitions, found.at_least) == (16, True)
 
 
-def test_an_interrupted_soak_keeps_its_runs() -> None:
+def test_an_interrupted_study_of_detectors_keeps_only_finished_rows() -> None:
+    how: dict[str, Any] = {"trials": 100, "observe_ms": 1000, "threads": 1}
+    study = el.studies.detector_curve
+    found = interrupted(study, {"fixed": [100, 200]}, progress=press_at(101), **how)
+    assert found.equals(study({"fixed": [100]}, **how))
+
+
+def test_an_interrupted_soak_keeps_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("electionlab.studies.soak_testing.run.MAX_BATCH", 1)
     assert interrupted(el.studies.soak, el.Raft(3), faults=10**6, progress=press_at(1)).runs
 
 

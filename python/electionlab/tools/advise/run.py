@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from electionlab._util.call_errors import explained
+from electionlab._util.progress import keep_on_ctrl_c
 from electionlab._util.text import listed
 from electionlab._util.validation import milliseconds, no_such, real_number, whole_number
 from electionlab.delays import DelayLike
@@ -131,10 +132,12 @@ def advise(
     # Require at least 400 simulated crashes, because with fewer the confidence interval of the 99th
     # percentile has no upper limit.
     trials = whole_number("trials", trials, 400, 10**6)
-    rows = tuple(
-        _estimate_row(product, setting, [conditions, *others], trials, seed)
-        for setting in _settings_to_compare(product, conditions.members, settings, current)
-    )
+    # A recommendation from some of the settings would mislead.
+    with keep_on_ctrl_c(lambda: None):
+        rows = tuple(
+            _estimate_row(product, setting, [conditions, *others], trials, seed)
+            for setting in _settings_to_compare(product, conditions.members, settings, current)
+        )
     assumptions = (places, note, *_assumptions(product, conditions, measured), *product.caveats)
     advice = Advice(
         system=system,
