@@ -76,7 +76,8 @@ def test_samples_may_come_in_any_order_and_container() -> None:
         assert delays.empirical(given) == PINGS
     assert PINGS._samples_ms().tolist() == sorted(SAMPLES)
     assert delays.empirical(np.array([3, 1])) == delays.empirical([1.0, 3.0])
-    assert delays.histogram(pd.Series({1: 70, 2: 95})) == delays.histogram({1: 70, 2: 95})
+    counts: Any = pd.Series({1: 70, 2: 95})
+    assert delays.histogram(counts) == delays.histogram({1: 70, 2: 95})
     with pytest.raises(ValueError, match=r"^samples_ms\[2000\]=nan"):
         delays.empirical([*SAMPLES, np.nan])
     with pytest.raises(ValueError, match=r"^round_trip_ms=\[\.\.\.\].*empirical"):
@@ -109,7 +110,12 @@ def test_jitter_is_added_to_half_of_the_round_trip(jitter: Any) -> None:
 def test_a_table_has_one_entry_for_each_pair_of_regions_and_the_last_override_wins() -> None:
     table, regions = {0: {0: 1, 1: 2}, 1: {0: 3, 1: 4}}, {n: n % 2 for n in range(1, 7)}
     assert len(el.Network(one_way_delay_ms=table, regions=regions).to_config()["links"]) == 4
-    losses = {(1, 2): 0.1, ((1, 2, 3), (2, 3, 4)): 0.2, ((1, 3, 5), (2, 4, 6)): 0.3, (3, 4): 0.4}
+    losses: Any = {
+        (1, 2): 0.1,
+        ((1, 2, 3), (2, 3, 4)): 0.2,
+        ((1, 3, 5), (2, 4, 6)): 0.3,
+        (3, 4): 0.4,
+    }
     links: Any = {ends: el.Link(loss_probability=loss) for ends, loss in losses.items()}
     network = el.Network(one_way_delay_ms=table, regions=regions, links=links)
     found = el.Cluster(el.Raft(6), network=network).config["network"]["links"]
