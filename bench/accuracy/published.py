@@ -34,7 +34,7 @@ from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.formulas import split_vote_probability, swim_detection_periods
 from electionlab.sweeps.intervals import of_mean, of_quantile, of_share
-from electionlab.sweeps.run import complete, sweep
+from electionlab.sweeps.run import sweep
 
 _X_NAMES = {
     "servers": "servers that survive",
@@ -145,7 +145,7 @@ def _measure(
         horizon_ms=_HORIZON_MS,
     )
     found = sweep(points[0]["protocol"], points, experiment=experiment, measures=[measure], **how)
-    return [complete(point)[measure] for point in found]
+    return [point.column(measure) for point in found]
 
 
 def _raft(

@@ -28,7 +28,6 @@ import small_png
 from matplotlib.figure import Figure
 
 import electionlab as el
-from electionlab._util.palette import INK, LEAD, ROLES, SOFT_INK
 from electionlab.plot.layout import fit
 from electionlab.plot.style import write_title
 from electionlab.studies.comparison import plot
@@ -62,7 +61,7 @@ def example(page: str, containing: str) -> dict[str, Any]:
 
 def readme() -> None:
     keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot(zoom=True))
-    keep("timeouts", example("../README.md", "timeouts.png")["ax"])
+    keep("timeouts", example("../README.md", "timeouts.png")["result"].plot())
 
 
 def first_page() -> None:
@@ -74,20 +73,15 @@ def first_page() -> None:
     ax.set_xlabel("time (ms), stretched during the election")
     keep("thumbnails/script", ax, dpi=220)
 
-    sweep = example("../README.md", "timeouts.png")
-    p99_ms = sweep["result"].estimates("agreed_ms", "p99")["value_ms"]
-    ranges = [f"{low}-{high} ms" for low, high in sweep["ranges"]]
-    colours = [LEAD if ms == p99_ms.min() else ROLES["follower"].edge for ms in p99_ms]
-    ax = Figure((5, 2.5), layout="constrained").subplots()
-    ax.bar_label(ax.barh(ranges, p99_ms, 0.62, color=colours), fmt="%.0f ms", padding=5, color=INK)
-    ax.set(xticks=[], xmargin=0.18, frame_on=False)
-    ax.set_xlabel(
-        "time until all follow a new leader (99th percentile)", loc="left", color=SOFT_INK
-    )
-    ax.tick_params(length=0, pad=8, colors=SOFT_INK)
-    ax.invert_yaxis()
-    write_title(ax, f"Timeouts of {ranges[p99_ms.argmin()]} recover fastest")
+    result = example("../README.md", "timeouts.png")["result"]
+    ax = result.plot(ax=Figure((5, 3.3), layout="constrained").subplots())
+    low, high = result.best.values["election_timeout_ms"]
+    write_title(ax, f"{low}-{high} ms is the fastest stable range", "")
     keep("thumbnails/sweep", ax, dpi=220)
+
+
+def research() -> None:
+    keep("regions", example("guides/research.md", "regions.pdf")["study"].plot())
 
 
 def runs() -> None:
@@ -143,7 +137,17 @@ def compare() -> None:
 
 
 if __name__ == "__main__":
-    functions = (readme, first_page, runs, cases, checker, measured, reproductions, compare)
+    functions = (
+        readme,
+        first_page,
+        research,
+        runs,
+        cases,
+        checker,
+        measured,
+        reproductions,
+        compare,
+    )
     groups = {f.__name__: f for f in functions}
     for wanted in sys.argv[1:] or groups:
         if wanted not in groups:

@@ -20,6 +20,7 @@ from electionlab import _core
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
+from electionlab._util.progress import keep_on_ctrl_c
 from electionlab._util.validation import (
     UsageWarning,
     milliseconds,
@@ -152,7 +153,8 @@ def needless_elections(
         whole_number("max_trials", max_trials, 1000, 10**9),
     )
     warn_if_changed = watch_parameters([policy])
-    found = estimate_rate(idle, effort)
+    with keep_on_ctrl_c(lambda: None):
+        found = estimate_rate(idle, effort)
     warn_if_changed()
     if found.warning:
         warnings.warn(found.warning, UsageWarning, stacklevel=user_stacklevel())
