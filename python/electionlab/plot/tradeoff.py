@@ -56,7 +56,7 @@ class Mark:
 
     @property
     def rate_is_upper_bound(self) -> bool:
-        """Whether only the upper end of the rate is known, as when no event was seen."""
+        """Whether the rate has no estimate of its own, so that the mark is at its upper end."""
         return self.rate.at_most or self.rate.low <= 0
 
     @property
@@ -245,7 +245,7 @@ class _Chart:
             ends = np.clip([time.low, time.high], *ax.get_ylim())
             self._line([(x, end) for end in ends], room.LINE, **bar)
         if math.isfinite(mark.shown_rate) and rate.high >= self.floor:
-            if mark.rate_is_upper_bound:
+            if rate.low <= 0:
                 self._arrow(place, "left", colour)
             elif rate.at_least:
                 self._arrow(place, "right", colour)

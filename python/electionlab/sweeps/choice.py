@@ -245,6 +245,7 @@ class Tradeoff:
         Bars are 95% confidence intervals. An arrow marks a bound, or a failover that is too slow
         for the axis. Settings that no limit would make acceptable are crossed out. In a large grid,
         colours and symbols replace the labels. Labels for which there is no room are left out.
+        A rate that is only known to lie between two bounds is marked at the upper one.
         Negligible rates share a strip at the left, in which the horizontal place means nothing.
 
         Args:
@@ -287,7 +288,7 @@ class Tradeoff:
             x_label="needless elections a month",
             y_label=plot_text.with_unit(what, unit),
             title=title,
-            caption=plot_text.caption(self.sweep),
+            caption=f"{plot_text.caption(self.sweep)}; independent losses",
             labels_name=plot_text.axes(self.sweep, list(columns)),
             limit=limit,
             floor=negligible(limit),

@@ -400,8 +400,8 @@ def _with_missed_causes(
                 f"{lengths_ms[rare.argmax()]:.0f} ms about {rare.max():.2g} times a month."
             )
     low = rate.low
-    if name := _blocking_delay(sampler):
-        doubt = f"A late message ({name}) can block its link for longer than a trial lasts."
+    if delay := _blocking_delay(sampler):
+        doubt = f"A late message ({delay}) can block its link for longer than a trial lasts."
         high = math.inf
     elif high < counted.low or counted.high < low:
         doubt = "The trials with forced silences disagree with the counted elections."
@@ -623,8 +623,8 @@ class _Sampler:
         messages = sent / max(1, len(others)) / cluster.now * _MAX_SILENCE_FACTOR * lost_ms
         most = _MIN_STEPS if all(self.orders) else _MAX_STEPS
         self.steps: int = min(max(math.ceil(1.3 * messages), _MIN_STEPS), most)
-        self.longest_ms = _MAX_SILENCE_FACTOR * lost_ms
-        self.step_ms = self.longest_ms / self.steps
+        self.longest_ms: float = _MAX_SILENCE_FACTOR * lost_ms
+        self.step_ms: float = self.longest_ms / self.steps
         # An election counts if it comes within this many steps before or after the silences end.
         self.before: int = self.steps // 2
         self.after: int = self.before

@@ -166,7 +166,7 @@ class Advice:
     def _choose(self, rows: Sequence[Row]) -> Row | None:
         settings = [_as_setting(row) for row in rows]
         best = choose(settings, self.tolerated_per_month, tie=_TIE)
-        return best and rows[settings.index(best)]
+        return rows[settings.index(best)] if best else None
 
     @property
     def recommended(self) -> Row | None:
