@@ -40,11 +40,12 @@ def tcp(loss: float) -> el.Network:
 
 
 def regions(loss: float, retransmission_timeout_ms: float | None = 300) -> el.Network:
-    table = {
-        a: {b: el.delays.lognormal(1, 1, min_ms=ms / 2) for b, ms in row.items()}
-        for a, row in PINGS.items()
-    }
-    return lossy(loss, one_way_delay_ms=table, retransmission_timeout_ms=retransmission_timeout_ms)
+    return lossy(
+        loss,
+        round_trip_ms=PINGS,
+        jitter_ms=el.delays.lognormal(1, 1),
+        retransmission_timeout_ms=retransmission_timeout_ms,
+    )
 
 
 def raft(nodes: Any, **options: Any) -> Callable[[float], Any]:

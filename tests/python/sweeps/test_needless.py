@@ -210,6 +210,16 @@ def test_a_rare_stall_that_could_dominate_is_named(setting: str) -> None:
     assert rate.high > 30
 
 
+def test_the_outliers_of_a_histogram_of_late_timers_are_not_missed() -> None:
+    """One in a million of a month's 52 million heartbeats is over a second late."""
+    late = el.delays.histogram({1: 990_000, 10: 999_999, 1000: 999_999, 2000: 1_000_000})
+    raft, machine = el.Raft(3, election_timeout_ms=(300, 600)), el.Machine(timer_lateness_ms=late)
+    with pytest.warns(el.types.UsageWarning, match="timer_lateness_ms"):
+        rate = needless_elections(raft, LOSSY, machine=machine, max_trials=2000, count_events=0)
+    assert rate.at_most
+    assert 52 < rate.high < 520
+
+
 def test_a_disk_matters_only_if_an_idle_cluster_writes() -> None:
     how: Any = {"relative_error": 0.2, "count_events": 10**5, "max_trials": 6000}
     disk = el.Machine(write_delay_ms=el.delays.pareto(2, 1.5))
