@@ -77,6 +77,7 @@ def plot_tradeoff(
     caption: str | None,
     labels_name: str = "",
     other_name: str = "",
+    best_name: str = "best",
     limit: float | None = None,
     floor: float = 0.0,
     joined: bool = True,
@@ -93,6 +94,7 @@ def plot_tradeoff(
         caption: Where the data comes from.
         labels_name: What the marks' labels are.
         other_name: What their other rates are.
+        best_name: What the legend calls the star.
         limit: The highest acceptable rate, if there is one.
         floor: Lower rates share a strip at the left edge.
         joined: Whether the marks have an order that a line should show.
@@ -107,7 +109,7 @@ def plot_tradeoff(
         chart.join()
     for mark in shown:
         chart.draw(mark, other_name)
-    entries = chart.legend()
+    entries = chart.legend(best_name)
     if missing := len(marks) - len(shown):
         entries.append((Line2D([], [], linestyle=""), f"{missing} not measured"))
     charts.label_axes(ax, x_label, y_label)
@@ -176,8 +178,11 @@ class _Chart:
         ax.set_xscale("log")
         ax.set_xticks([10**k for k in ticks], list(ticks.values()))
         self.left, self.right = ax.set_xlim(10**left, 10**right)
-        # In the strip, each mark has a lane, so that the intervals do not hide each other.
+        # Marks that would hide each other in the strip get a lane each.
         inside = [mark for mark in self.marks if mark.shown_rate < floor]
+        times = sorted((mark.time for mark in inside), key=lambda time: time.value)
+        if all(1.05 * a.high < b.low for a, b in itertools.pairwise(times)):
+            inside = []
         lanes = np.logspace(low, left, len(inside) + 4)[2:-2]
         self.lanes = dict(zip(inside, lanes.tolist(), strict=True))
 
@@ -213,7 +218,9 @@ class _Chart:
         gap = (self.right / self.left) ** (0.06 / charts.inches(ax)[0])
         look = {"transform": ax.get_xaxis_transform(), "va": "top"}
         style.write(ax, limit / gap, 0.985, "tolerated", ha="right", color=YES, **look)
-        style.write(ax, limit * gap, 0.985, f"more than {limit:,g}", color=style.NO, **look)
+        style.write(
+            ax, limit * gap, 0.985, f"more than {float(f'{limit:.3g}'):,g}", color=style.NO, **look
+        )
 
     def _x(self, mark: Mark, rate: float) -> float:
         if rate < self.floor:
@@ -231,7 +238,10 @@ class _Chart:
         """Draws a faint line through the marks of each colour."""
         for name, colour in self.colours.items():
             own = [m for m in self.marks if m.colour == name and math.isfinite(m.shown_rate)]
-            own = [mark for mark in own if not mark.objection]
+            # A loose bound among known rates would look like a peak.
+            own = [
+                m for m in own if not (m.objection or m.rate.low <= 0 < self.floor < m.rate.high)
+            ]
             self._line([*map(self._place, own)], 3 * room.FAINT, color=colour, alpha=0.35, lw=1)
 
     def draw(self, mark: Mark, other_name: str) -> None:
@@ -269,7 +279,7 @@ class _Chart:
             look |= {"mfc": "white", "mec": colour, "mew": 0.8}
             cross = {"marker": "x", "ms": 8, "mec": self.crosses[mark.objection], "mew": 1.2}
             ax.plot(
-                x, y, zorder=4, gid="ruled-out", **self.symbols.setdefault(mark.objection, cross)
+                x, y, zorder=6, gid="ruled-out", **self.symbols.setdefault(mark.objection, cross)
             )
         if mark.is_best:
             ax.plot(x, y, zorder=5, gid="best", **_STAR)
@@ -280,7 +290,7 @@ class _Chart:
         name, step = {
             "left": ("at most", (-1, 0)),
             "right": ("at least", (1, 0)),
-            "up": ("slower", (0, 1)),
+            "up": ("slower still", (0, 1)),
         }[direction]
         thin = {"markeredgewidth": 0.9, "markersize": 20 if charts.is_narrow(self.ax) else 26}
         self.ax.plot(
@@ -289,11 +299,11 @@ class _Chart:
         self.symbols[name] = charts.arrow(direction, centred=True) | {"markeredgewidth": 0.9}
         self.arrows.append((place, step))
 
-    def legend(self) -> list[tuple[Artist, str]]:
+    def legend(self, best_name: str) -> list[tuple[Artist, str]]:
         """Returns the entries for the symbols that have been drawn."""
         looks: dict[str, Any] = {}
         if any(mark.is_best for mark in self.marks):
-            looks["best"] = _STAR | {"ms": 11}
+            looks[best_name] = _STAR | {"ms": 11}
         looks |= self.symbols
         for name, colour in self.colours.items():
             looks[name] = {

@@ -166,8 +166,7 @@ class Tradeoff:
     def _rate_text(self, setting: Setting) -> str:
         show = functools.partial(rate, floor=negligible(self.tolerated_per_month))
         found = setting.needless_per_month
-        if found.at_most and found.low > self.tolerated_per_month:
-            # The verdict rests on the lower end.
+        if found.at_most and found.low >= negligible(self.tolerated_per_month):
             return f"{show(found.low)} to {show(found.high)}"
         if found.low <= 0:
             found = dataclasses.replace(found, at_most=True)
@@ -178,7 +177,8 @@ class Tradeoff:
         return "; ".join([*map(self.label, settings[:3]), *more])
 
     def _answer(self) -> str:
-        goal = f"{counted(self.tolerated_per_month, 'needless election')} a month"
+        limit = float(f"{self.tolerated_per_month:.3g}")
+        goal = f"{counted(limit, 'needless election')} a month"
         if best := self.best:
             what, unit = plot_text.statistic_of(self.measure, self.statistic)
             return (
@@ -206,8 +206,16 @@ class Tradeoff:
                 found.append(
                     f"Faster, but not shown to be within the limit: {self._named(faster)}."
                 )
+            if len(faster) < len(self._with_verdict(UNDECIDED)):
+                found.append(
+                    "Slower settings were estimated only roughly, so they may be safer than shown."
+                )
             others = (one for one in self._with_verdict(ACCEPTABLE) if one is not best)
-            if close := [one for one in others if not difference(one.failover_ms, time).low > 0]:
+            if math.isinf(time.high):
+                found.append(
+                    "The trials are too few for this statistic, so the order is uncertain."
+                )
+            elif close := [one for one in others if not difference(one.failover_ms, time).low > 0]:
                 found.append(f"Acceptable, and as fast within noise: {self._named(close)}.")
         setup = f"{plot_text.caption(self.sweep)}. Parentheses hold 95% confidence intervals."
         return [*found, setup, *self.notes]
@@ -262,8 +270,8 @@ class Tradeoff:
         if best:
             title = (
                 f"Fastest acceptable: {self.label(best)},\n"
-                f"with a {what} of {best.failover_ms.text(unit)}{_but(best)}"
-            )
+                f"with a {what} of {best.failover_ms.text(unit)}"
+            ) + _but(best).replace(" ", "\n", 1)
         columns = plot_text.value_columns(self.sweep)
         columns = {name: cells for name, cells in columns.items() if len(set(cells)) > 1} or columns
         labels = [" / ".join(cells) for cells in zip(*columns.values(), strict=True)] or [""]
@@ -290,6 +298,7 @@ class Tradeoff:
             title=title,
             caption=f"{plot_text.caption(self.sweep)}; independent losses",
             labels_name=plot_text.axes(self.sweep, list(columns)),
+            best_name="best" + (_but(best) if best else ""),
             limit=limit,
             floor=negligible(limit),
             joined=bool(colours) or plot_text.is_ascending(self.sweep),

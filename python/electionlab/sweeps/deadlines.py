@@ -106,6 +106,7 @@ class _Path:
             link["fifo"] or link.get("retransmission_timeout_ms") for link in links
         )
         self.shortest_ms = self.loss = 0.0
+        self.duplicate = sum(link["duplicate_probability"] for link in links)
         parts = []
         for link in links:
             delay = chance_above(1, link["one_way_delay_ms"], times_ms)
@@ -124,7 +125,10 @@ class _Path:
     def chance_of_miss(self, kind: str, deadline_ms: float, interval_ms: float) -> float:
         """Returns the probability that the deadline which one heartbeat starts is missed."""
         if kind == "request":
-            return self.loss + float(self._late(np.array(deadline_ms)))
+            # A service may refuse the copy of a request, and that refusal may arrive first.
+            return float(self.loss + self.duplicate + self._late(np.array(deadline_ms)))
+        if self.shortest_ms + self.step_ms >= deadline_ms:
+            return 1.0  # Even evenly spaced heartbeats are no use if the first one is too late.
         # The deadline starts at the earliest possible arrival, or for a renewal when it is sent.
         end_ms = deadline_ms + (0 if kind == "renewal" else self.shortest_ms)
         attempts = np.arange(min(max(0, math.ceil(end_ms / interval_ms) - 1), _STEPS))

@@ -229,6 +229,8 @@ def estimate_rate(
     differ = len(leaders) > 1
     if not leaders:
         leaders, differ = _usual_leaders(idle)
+    if isinstance(idle.protocol, UserProtocol):
+        threads = 1  # Python runs one handler at a time.
     flag = stop or _core.StopFlag()
     with system.thread_pool(system.usable_threads(threads)) as pool:
 

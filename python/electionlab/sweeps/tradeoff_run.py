@@ -18,6 +18,7 @@ from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.pool import Pool
 from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, partial_result
+from electionlab._util.text import listed
 from electionlab._util.validation import (
     UsageWarning,
     no_such,
@@ -47,7 +48,9 @@ from electionlab.sweeps.estimates import (
     difference,
     threshold_of,
 )
-from electionlab.sweeps.result import Sweep
+from electionlab.sweeps.points import shown
+from electionlab.sweeps.rare_causes import values_named
+from electionlab.sweeps.result import FAILOVER_MEASURES, Sweep
 from electionlab.sweeps.run import Precision, requested_measures, sweep, warnings_of
 from electionlab.sweeps.samplers import points_of
 
@@ -61,8 +64,16 @@ _BATCH = 4
 _ROUGH_TRIALS = 6000
 _UNKNOWN = Estimate(math.nan, 0.0, math.inf, 0, 0)
 _INDEPENDENT = (
-    "The rates assume that messages are lost and delayed independently of each other. Outages of "
-    "a link and pauses of a node add to them."
+    "The rates are those of an idle cluster whose messages are lost and delayed independently. "
+    "Outages of a link, pauses of a node and load add to them."
+)
+_IDLE_DISK = (
+    "An idle cluster writes little or nothing, so the rates do not show what the disk costs under "
+    "load. electionlab.advise estimates that for named products."
+)
+_MEASURED = (
+    "A month has rarer delays than most measurements. Samples are taken to have no longer delay "
+    "than their longest, and histograms and percentiles to have a log-normal tail."
 )
 _FAULTS = (
     "faults apply only to the failovers, so the needless elections that they cause are missing"
@@ -102,7 +113,8 @@ def tradeoff(
     It runs a `sweep` for the failovers, and estimates `needless_elections` at each point. A setting
     is acceptable if the upper end of its rate is within the limit, all of its failovers finish, and
     it has two leaders no more often than the safest point, within noise. A setting that cannot be
-    chosen may have a wide interval or only a bound. The rates assume independent losses.
+    chosen may have a wide interval or only a bound. The rates are those of an idle cluster with
+    independent losses.
 
     Args:
         protocol: As for `sweep`. It must replace a leader that has gone silent.
@@ -110,7 +122,7 @@ def tradeoff(
         tolerated_per_month: How many needless elections in 30 days you accept; above 0.
         statistic: The statistic of the failover, such as "median", "mean", "p99.9" or a function.
         measure: The time that counts as the failover. By default it is the time that the
-            experiment waits for, which is usually "agreed_ms".
+            experiment waits for, which is usually "agreed_ms", or the last stage in ``measures``.
         experiment: As for `sweep`. Its ``warm_up_ms`` also applies to the rates.
         network: As for `sweep`.
         machine: As for `sweep`.
@@ -121,7 +133,7 @@ def tradeoff(
             the fastest get up to 16 times as many, unless ``until`` is given.
         first_trial: As for `sweep`.
         seed: The same seed gives the same result.
-        measures: Further measures to keep in the result's ``sweep``, by default all.
+        measures: The measures to keep in the result's ``sweep``, by default all.
         common_random_numbers: As for `sweep`.
         until: As for `sweep`.
         max_trials: As for `needless_elections`, at a point on which the choice depends.
@@ -159,8 +171,9 @@ def tradeoff(
         count_events = whole_number("count_events", count_events, 0, needless.MAX_COUNT_EVENTS)
     max_trials = whole_number("max_trials", max_trials, 1000, 10**9)
     if measures is not None:
-        measure = measure or "agreed_ms"
-        measures = [*requested_measures(measures, None), measure, "split_brain_ms"]
+        measures = requested_measures(measures, None)
+        measure = measure or _failover_measure(measures)
+        measures = [*measures, measure]
     run_sweep = partial(
         sweep,
         protocol,
@@ -201,6 +214,17 @@ def tradeoff(
     return search.result(*(f"{s[0].upper()}{s[1:]}." for s in warnings_of(search.sweep, until)))
 
 
+def _failover_measure(names: Sequence[str]) -> str:
+    """Returns the last stage of a failover among some measures."""
+    for name in FAILOVER_MEASURES:
+        if name in names:
+            return name
+    raise ValueError(
+        f"measure=None: must name the time of a failover, because the measures {list(names)!r} "
+        f"include none of {listed(FAILOVER_MEASURES)}"
+    )
+
+
 @dataclasses.dataclass
 class _Search:
     """The estimates so far, and the steps that improve them. A point is an index of ``sweep``."""
@@ -233,7 +257,7 @@ class _Search:
         return run_sweep(values, progress=report)
 
     def _failover(self, point: int) -> Estimate:
-        self.measure = self.sweep._measure_or_main(self.measure)
+        self.measure = self.measure or _failover_measure(self.sweep._default_measures())
         if self.measure not in self.sweep.measures:
             raise no_such("measure", self.measure, self.sweep.measures)
         return self.sweep._estimate(self.measure, self.statistic, point)
@@ -289,13 +313,23 @@ class _Search:
         elif rough.high < self.limit / 2:
             events = min(events, usual)
         config = {**point.work.config, "seed": seed, "actions": []}
+        # In an idle cluster, all machines have long been switched on.
+        config["every_node"] = config["every_node"] | {"start_ms": 0}
+        config["nodes"] = [n | {"config": n["config"] | {"start_ms": 0}} for n in config["nodes"]]
         idle = needless.IdleCluster(point.protocol, config, point.warm_up_ms)
         return idle, needless.Effort(events, error, trials, limit=self.limit)
+
+    def _comparable_shares(self) -> list[Estimate]:
+        """Returns the shares with two leaders, except where electing nobody keeps them low."""
+        return [
+            share if math.isfinite(failover.value) and not failover.censored else _UNKNOWN
+            for share, failover in zip(split_brain.shares(self.sweep), self.failovers, strict=True)
+        ]
 
     def settings(self) -> list[Setting]:
         """Returns what is known of each point."""
         shares = split_brain.shares(self.sweep)
-        worse = split_brain.worse_than_safest(shares)
+        worse = split_brain.worse_than_safest(self._comparable_shares())
         return [
             Setting(
                 point.values,
@@ -326,8 +360,14 @@ class _Search:
         return [point for point in points if point not in self.refined][:_BATCH]
 
     def tied(self, most_trials: int) -> list[int]:
-        """Returns the next points that need more failovers to tell which of them is the fastest."""
-        trials = {point: self.sweep.trials[point] for point in self._contenders(ACCEPTABLE)}
+        """Returns the next points that need more failovers, to tell which is faster or safer."""
+        points = self._contenders(ACCEPTABLE)
+        shares = self._comparable_shares()
+        known = (point for point, share in enumerate(shares) if share.trials)
+        safest = min(known, key=lambda point: (shares[point].value, shares[point].high), default=0)
+        if points and shares[points[0]].value > 2 * shares[safest].value:
+            points.append(safest)
+        trials = {point: self.sweep.trials[point] for point in points}
         fewest = min(trials.values()) if len(trials) > 1 else 0
         return [point for point, count in trials.items() if count == fewest < most_trials]
 
@@ -353,8 +393,30 @@ class _Search:
                 notes += (f"The failover of the best setting needs care: {doubt}.",)
             if best.split_brain is None:
                 notes += ("The experiment does not measure whether two nodes lead at once.",)
-        notes += (f"The {_FAULTS}.",) * self.has_faults
-        return dataclasses.replace(found, notes=(*notes, _INDEPENDENT))
+        return dataclasses.replace(found, notes=(*notes, *self._assumptions(best)))
+
+    def _assumptions(self, best: Setting | None) -> Iterator[str]:
+        """Says what the answer rests on, as far as the table does not show it."""
+        protocols = [point.protocol for point in self.sweep.points]
+        options = [each.options for each in protocols if isinstance(each, Protocol)]
+        if best and options and len({*map(type, protocols)}) == 1:
+            following = [
+                f"{name}={value:g}" if isinstance(value, float) else f"{name}={shown(value, name)}"
+                for name, value in best.protocol.options.items()
+                if name not in best.values and any(each.get(name) != value for each in options)
+            ]
+            if following:
+                yield f"Options change with the swept values. The best has {listed(following)}."
+        configs = [point.definition["config"] for point in self.sweep.points]
+        if any(config["network"] != configs[0]["network"] for config in configs):
+            yield "The network is chosen too. For the best setting on each, make one call for each."
+        if self.has_faults:
+            yield f"The {_FAULTS}."
+        if any(values_named(configs, "write_delay_ms")):
+            yield _IDLE_DISK
+        if any(kind in ("empirical", "percentiles") for kind in values_named(configs, "kind")):
+            yield _MEASURED
+        yield _INDEPENDENT
 
     def so_far(self) -> Any:
         """Returns the result after Ctrl-C. Until all points have failovers, it is a `Sweep`."""

@@ -104,6 +104,34 @@ def test_one_node_or_link_that_can_miss_a_deadline_rules_out_zero(setup: Any) ->
     assert bound(el.Raft(3), **setup) > 0
 
 
+@pytest.mark.parametrize(
+    ("protocol", "network", "counted"),
+    [
+        (
+            el.Bully(3, minimum_nodes=2, leader_timeout_ms=300),
+            el.Network(loss_probability=5e-4),
+            55,
+        ),
+        (
+            el.HeartbeatElection(3, partition_handling="pause_minority"),
+            el.Network(links={((2, 3), 1): el.Link(loss_probability=0.13)}),
+            55,
+        ),
+        (
+            el.KubernetesLease(3),
+            el.Network(one_way_delay_ms=(0, 1900), duplicate_probability=0.01),
+            3,
+        ),
+        (el.Zab(3), el.Network(one_way_delay_ms=112), 2.1e6),
+    ],
+)
+def test_punctual_heartbeats_do_not_always_keep_a_leader(
+    protocol: Any, network: el.Network, counted: float
+) -> None:
+    """The monthly rates are from long plain runs."""
+    assert bound(protocol, network=network) > counted
+
+
 def test_a_timeout_policy_has_no_deadlines() -> None:
     class Hasty(el.TimeoutPolicy):
         def timeout(self, state: Any, node: Any) -> tuple[int, int]:

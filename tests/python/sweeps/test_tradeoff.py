@@ -51,6 +51,33 @@ def test_a_faster_setting_with_two_leaders_is_not_marked() -> None:
     assert result.best is safe
 
 
+def test_a_few_trials_with_two_leaders_are_looked_into() -> None:
+    over = {"answer_timeout_ms": [20, 60]}
+    network = el.Network(one_way_delay_ms=(5, 10.2))
+    few = el.sweep(el.Bully(3), over, network=network, trials=400)
+    assert 0 < few.estimate("split_brain_ms", "share", point=0).value < 0.012
+    result = tradeoff(el.Bully(3), over, network=network, **CHEAP)
+    assert result.best is result.settings[1]
+
+
+def test_a_number_in_place_of_a_random_timeout_is_pointed_out() -> None:
+    with pytest.warns(el.types.UsageWarning, match="from_settings"):
+        el.sweep(el.presets["etcd"].make(3), {"election_timeout_ms": [1000]}, trials=2)
+
+
+def test_a_point_that_never_fails_over_is_not_the_safest() -> None:
+    split = el.experiments.partition(lasting_ms=1000)
+    result = tradeoff(el.Raft(3), ranges(150, 3000), experiment=split, **CHEAP)
+    assert result.best is result.settings[0]
+
+
+def test_the_kept_measure_is_ranked_and_machines_may_start_late() -> None:
+    start, late = el.experiments.cold_start(until="elected"), el.Machine(start_ms=(0, 100))
+    result = tradeoff(el.Raft(3), experiment=start, machine=late, measures=["elected_ms"], **CHEAP)
+    assert result.measure == "elected_ms"
+    assert result.best
+
+
 def test_a_setting_whose_failovers_do_not_all_finish_is_not_marked() -> None:
     crash = el.experiments.leader_crash(horizon_ms=300)
     result = tradeoff(el.Raft(3), experiment=crash, statistic="median", **CHEAP)
@@ -111,6 +138,7 @@ def test_faults_are_not_left_out_of_the_rate_in_silence() -> None:
         ({"statistic": "share"}, "statistic='share'"),
         ({"measure": "messages"}, "measure='messages'"),
         ({"measure": "agred_ms"}, "agreed_ms"),
+        ({"measures": ["messages"]}, "measure=None"),
         ({"count_events": -1}, "count_events=-1"),
     ],
 )

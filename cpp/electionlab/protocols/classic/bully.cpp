@@ -50,7 +50,9 @@ EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
             .election_time = options.answer_timeout + options.coordinator_timeout,
             .detection_timer = "leader",
             .reply_timeout = {options.answer_timeout, "answer timeout"},
-            .deadlines = {.heartbeat = options.leader_timeout}};
+            // A leader that needs a minimum of nodes also depends on their replies.
+            .deadlines = {.heartbeat =
+                              options.minimum_nodes > 1 ? Duration{} : options.leader_timeout}};
 }
 
 View Bully::view(const State& s, const Context& ctx) {

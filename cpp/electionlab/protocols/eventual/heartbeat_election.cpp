@@ -36,13 +36,15 @@ About HeartbeatElection::about() {
 }
 
 EL_SMALL Facts HeartbeatElection::facts(const Options& options, NodeId) {
+    // A leader that pauses in a minority also depends on the heartbeats of the others.
+    const bool has_deadline = options.detector == DetectorKind::fixed &&
+                              options.partition_handling == PartitionHandling::ignore;
     return {.usual_leader =
                 options.prefers == Preference::lowest ? UsualLeader::lowest : UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
             .time_scale = PeerWatch().begin(options, Instant{}),
             .detection_timer = "suspect",
-            .deadlines = {.heartbeat = options.detector == DetectorKind::fixed ? options.timeout
-                                                                               : Duration{}}};
+            .deadlines = {.heartbeat = has_deadline ? options.timeout : Duration{}}};
 }
 
 void HeartbeatElection::on_start(State& s, const Context& ctx, Effects& effects) {
