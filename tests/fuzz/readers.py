@@ -237,8 +237,9 @@ def _read_journal(data: bytes) -> bool:
 
 def _journals() -> list[bytes]:
     identity = json.dumps({"columns": [], "identity": _IDENTITY}).encode()
-    about = {"columns": [["x", "<f8"]], "count": 2, "first": 0, "point": "a"}
-    payload = np.array([1.5, 2.5]).tobytes()
+    flags = [[name, "|u1"] for name in ("measured", "censored", "violated")]
+    about = {"columns": [["x", "<f8"], *flags], "count": 2, "first": 0, "point": "a"}
+    payload = np.array([1.5, 2.5]).tobytes() + bytes([1, 1, 0, 0, 0, 0])
     return [identity + b"\n\n" + json.dumps(about).encode() + b"\n" + payload]
 
 

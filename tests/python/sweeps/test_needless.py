@@ -17,6 +17,7 @@ from electionlab.sweeps import needless_elections
 from electionlab.sweeps.deadlines import MONTH_MS
 from tests.python.model.python_protocols import PythonRaft
 from tests.support import ROOT
+from tests.waiting import ctrl_c_raises
 
 METHOD = runpy.run_path(str(ROOT / "bench/accuracy/needless_method.py"))
 LOSSY = el.Network(loss_probability=0.02)
@@ -251,7 +252,7 @@ def test_the_count_that_a_warning_asks_for_is_enough() -> None:
 @pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs signals between threads")
 def test_ctrl_c_ends_a_count_that_would_take_days() -> None:
     threading.Timer(0.5, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
-    with pytest.raises(KeyboardInterrupt):
+    with ctrl_c_raises(), pytest.raises(KeyboardInterrupt):
         needless_elections(el.Raft(3), LOSSY, count_events=10**13, relative_error=1e-9)
 
 

@@ -15,6 +15,7 @@ import electionlab as el
 from electionlab.sweeps import tradeoff
 from tests.python.sweeps.test_needless import LOSSY, by_formula
 from tests.support import ROOT
+from tests.waiting import ctrl_c_raises
 
 CHOICES = runpy.run_path(str(ROOT / "bench/accuracy/tradeoff_choice.py"))
 CHEAP: dict[str, Any] = {"trials": 400, "count_events": 10**5, "max_trials": 4000}
@@ -116,7 +117,7 @@ def test_ctrl_c_keeps_the_finished_estimates() -> None:
         if finished == 3:
             signal.raise_signal(signal.SIGINT)
 
-    with pytest.raises(KeyboardInterrupt):
+    with ctrl_c_raises(), pytest.raises(KeyboardInterrupt):
         tradeoff(el.Raft(3), ranges(150, 300), threads=1, progress=press, **CHEAP)
     done, missing = el.partial_result().settings
     assert done.needless_per_month.high == 0

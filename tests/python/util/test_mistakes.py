@@ -33,7 +33,8 @@ def checked(*invariants: Any) -> Any:
 def never_elects() -> el.sweeps.Sweep:
     briefly = el.experiments.leader_crash(horizon_ms=100)
     over = {"election_timeout_ms": [150, 300]}
-    return el.sweep(el.Raft(5), over, experiment=briefly, trials=7, threads=1)
+    with pytest.warns(UsageWarning, match="election_timeout_ms=150"):
+        return el.sweep(el.Raft(5), over, experiment=briefly, trials=7, threads=1)
 
 
 # Each line has code, its outcome, and the names that the message must contain. In the code, ``new``

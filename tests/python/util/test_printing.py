@@ -20,7 +20,7 @@ def after(protocol: Any, ms: float = 1000, **settings: Any) -> el.Cluster:
 
 def test_a_sweep_prints_its_estimates_and_marks_lower_bounds() -> None:
     crash = el.experiments.leader_crash(horizon_ms=500)
-    over = {"election_timeout_ms": [(150, 300), 900]}
+    over = {"election_timeout_ms": [(150, 300), (900, 900)]}
     result = el.sweep(el.Raft(3), over, experiment=crash, trials=20, threads=1)
     finished, cut_short = str(result).splitlines()[2:4]
     assert f"{result.estimate('agreed_ms', point=0).value:.5g} [" in finished

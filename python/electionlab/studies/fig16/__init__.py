@@ -265,14 +265,15 @@ def run(
     ranges = {str(curve): _read_curve(curve) for curve in (CURVES if curves is None else curves)}
     if not ranges:
         raise ValueError("curves=[]: must name at least one, such as 150-300")
-    # The sweep draws the crash from the sending of a heartbeat, but the model from its handling.
-    # The leader is silent in between, so the later crash only shortens each downtime by this lag.
-    lag_ms = sum(
-        float(np.median(_core.draw_distribution(plain(delay), 10_001, 0)))
-        for delay in (model.one_way_delay_ms, model.processing_ms)
-    )
 
     def figure(found: Sweep) -> Fig16:
+        # The sweep draws the crash from the sending of a heartbeat, but the model from its
+        # handling. The leader is silent in between, so the later crash only shortens each downtime
+        # by this lag.
+        lag_ms = sum(
+            float(np.median(_core.draw_distribution(plain(delay), 10_001, 0)))
+            for delay in (model.one_way_delay_ms, model.processing_ms)
+        )
         times = {
             curve: point.column("agreed_ms") - lag_ms
             for curve, point in zip(ranges, found, strict=True)
