@@ -10,7 +10,7 @@ import electionlab as el
 
 @pytest.mark.parametrize("estimator", ROWS)
 def test_estimates_of_rare_events_agree_with_counting(estimator: str) -> None:
-    assert main(["--estimator", estimator, "--configurations", "6", "--seed", "3"]) == 0
+    assert main(["--estimator", estimator, "--configurations", "6", "--seed", "1"]) == 0
 
 
 def test_a_wrong_value_without_a_warning_misses_the_goals() -> None:
