@@ -96,6 +96,8 @@ class Monitor {
         last_fault_ = now;
         blip_.number = 0;
     }
+    /// Records that an epoch has elected a leader or chosen a value.
+    void note_win(Epoch epoch);
     /// Adds the time that has passed up to `now` to the measured durations, such as `no_leader`.
     EL_HOT void advance(Instant now) {
         if (now != counted_to_) {
@@ -224,7 +226,6 @@ class Monitor {
     void note_candidacy(Epoch epoch);
     void note_detection(NodeId node, const ClusterState& state);
     EL_COLD void note_loss(const ClusterState& state);
-    void note_win(Epoch epoch);
     EpochRecord* record_of(Epoch epoch) {
         const bool is_last = !epochs_.empty() && epochs_.back().epoch == epoch;
         return is_last ? &epochs_.back() : find_record(epoch);

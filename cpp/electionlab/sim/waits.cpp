@@ -57,6 +57,15 @@ EL_SMALL Duration settling_time(const Simulation& simulation) {
     return std::max(ms(1), capped_product(failover, 2));
 }
 
+EL_SMALL Duration end_of(const Action& action, Duration at) {
+    if (action.kind == ActionKind::at_random && action.plan.until != Instant::never()) {
+        return std::max(at, action.plan.until - Instant{}) +
+               action.plan.repair_after.usual_highest();
+    }
+    return action.inner ? end_of(*action.inner, std::max(at, action.at - Instant{}))
+                        : at + action.repair_after.value_or(Duration{});
+}
+
 EL_SMALL Instant latest_start(const SimulationConfig& config) {
     Duration latest = config.every_node.start.usual_highest();
     for (const auto& [node, own] : config.nodes) {

@@ -12,6 +12,7 @@
 namespace electionlab {
 
 class Simulation;
+struct Action;
 struct SimulationConfig;
 
 /// Twice the time in which the nodes notice a fault and hold one election. It follows from the
@@ -22,6 +23,9 @@ struct SimulationConfig;
 /// How long to wait at most for an outcome, if the faults take the time `span`. It is that time and
 /// ten settling times, rounded up to whole minutes.
 [[nodiscard]] Duration time_limit(Duration settling_time, Duration span = {});
+
+/// The latest time at which an action that is applied at `at` is known to have ended.
+[[nodiscard]] Duration end_of(const Action& action, Duration at);
 
 /// The latest usual time at which a node is switched on.
 [[nodiscard]] Instant latest_start(const SimulationConfig& config);

@@ -111,16 +111,6 @@ EL_SMALL Action leader_partition(const Simulation& simulation,
     return partition;
 }
 
-// Returns the latest time at which an action that is applied at `at` is known to have ended.
-EL_SMALL Duration end_of(const Action& action, Duration at) {
-    if (action.kind == ActionKind::at_random && action.plan.until != Instant::never()) {
-        return std::max(at, action.plan.until - Instant{}) +
-               action.plan.repair_after.usual_highest();
-    }
-    return action.inner ? end_of(*action.inner, std::max(at, action.at - Instant{}))
-                        : at + action.repair_after.value_or(Duration{});
-}
-
 // Returns the longest time from a trial's first action until the end of its last fault.
 EL_SMALL Duration span_of_faults(const Experiment& experiment, const SimulationConfig& config) {
     Duration first = experiment.moments.empty() ? Duration{} : longest_duration, last;

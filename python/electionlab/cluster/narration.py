@@ -67,12 +67,14 @@ def measure_lines(cluster: Cluster) -> list[str]:
     traffic = metrics["messages"]
     kinds = ", ".join(f"{n['sent']} {kind}" for kind, n in traffic["by_kind"].items() if n["sent"])
     lost = sum(traffic["dropped"].values())
-    lines = [
-        f"Messages: {traffic['sent']} sent ({kinds}); {lost} lost",
+    outcome = (
         f"Elections: candidacies {metrics['candidacies']}, split votes {metrics['split_votes']}, "
         f"leaderships {metrics['leaderships']}; no leader for {metrics['no_leader_ms']:.3f} ms, "
-        f"split brain for {metrics['split_brain_ms']:.3f} ms",
-    ]
+        f"split brain for {metrics['split_brain_ms']:.3f} ms"
+    )
+    if cluster.protocol.facts["success"] == "value":
+        outcome = f"Proposals: {metrics['candidacies']}"
+    lines = [f"Messages: {traffic['sent']} sent ({kinds}); {lost} lost", outcome]
     for failover in metrics["failovers"]:
         names = {
             "detection_ms": "detection",

@@ -135,3 +135,15 @@ def test_a_ballot_is_written_in_one_way(protocol: Any) -> None:
     ):
         assert cluster.shown_values(leader)["promised"] in str(shown)
         assert str(leader.epoch) not in str(shown)
+
+
+@pytest.mark.parametrize("protocol", [el.Lease, el.ZkRecipe])
+def test_a_holder_that_gets_no_answers_may_keep_its_claim(protocol: Any) -> None:
+    cluster = el.Cluster(protocol(3), initial_leader=1, seed=1)
+    cluster.run_for(100)
+    cluster.cut(4, 1)
+    assert not cluster.run_until_new_leader(within_ms=10_000)
+    assert (cluster.diagnosis.cause, cluster.diagnosis.fields) == ("holder_unanswered", {"node": 1})
+    cluster.cut(1, 4)
+    assert cluster.diagnosis.cause == "not_expired"
+    assert cluster.run_until_new_leader()

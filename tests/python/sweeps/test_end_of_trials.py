@@ -213,3 +213,58 @@ def test_the_same_fault_gives_the_same_measures_however_it_is_written(name: str)
                 np.testing.assert_array_equal(
                     first[measure], other[measure], f"{measure} of {schedule}"
                 )
+
+
+LONG_PAUSE = actions.pause("leader", resume_after_ms=200_000)
+
+
+@pytest.mark.parametrize("protocol", [el.Bully, el.MultiPaxos, el.ZkRecipe, el.Lease])
+@pytest.mark.parametrize(
+    "fault",
+    [
+        actions.at(500, LONG_PAUSE),
+        actions.at(500, actions.crash("leader", restart_after_ms=200_000)),
+        actions.when(LONG_PAUSE, role="leader"),
+        actions.at_random(
+            actions.pause("leader"), every_ms=(500, 600), until_ms=900, repair_after_ms=(2e5, 2e5)
+        ),
+    ],
+    ids=["pause", "crash", "when", "at_random"],
+)
+def test_a_run_waits_for_the_end_of_a_fault_that_has_not_begun(protocol: Any, fault: Any) -> None:
+    cluster = el.Cluster(protocol(3), actions=[fault], seed=1, record=False)
+    assert cluster.run_until_settled()
+    assert cluster.now > 200_000
+    assert len(cluster.live_members) == 3
+
+
+@pytest.mark.parametrize(
+    ("protocol", "faults"),
+    [
+        (el.MultiPaxos(5), [actions.crash(node) for node in (1, 2, 3)]),
+        (el.Raft(5), [actions.partition([1, 2], [3], [4, 5])]),
+        (el.Raft(5), [actions.cut([1, 2, 3, 4], 5)]),
+        (el.Bully(5), [actions.isolate(node) for node in range(1, 6)]),
+    ],
+)
+def test_a_run_settles_if_a_leader_is_cut_off_and_nobody_can_replace_it(
+    protocol: Any, faults: Any
+) -> None:
+    later = [actions.at(100, fault) for fault in faults]
+    cluster = el.Cluster(protocol, initial_leader=5, actions=later, seed=1)
+    assert cluster.run_until_settled()
+    assert cluster.diagnosis.state == "cut_off"
+    before = cluster.acting_leaders, cluster.metrics["leaderships"]
+    cluster.run_for(60_000)
+    assert (cluster.acting_leaders, cluster.metrics["leaderships"]) == before
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_ballot_that_chooses_a_value_is_no_split_vote(seed: int) -> None:
+    cluster = el.Cluster(el.Paxos(3, values=[7, 8, 9]), seed=seed)
+    cluster.run_until_settled()
+    tried = {(b["round"], b["node"]) for b in cluster.trace.messages("Prepare")["ballot"]}
+    chosen = (node.chosen["ballot"] for node in cluster.nodes.values())
+    won = {(b["round"], b["node"]) for b in chosen}
+    assert cluster.metrics["epochs_won"] == len(won)
+    assert cluster.metrics["split_votes"] == len(tried - won - {max(tried)})
