@@ -70,11 +70,18 @@ def _fit_one_type(values: Iterable[Any]) -> bool:
 
 
 def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:
-    """Builds a table in which "term", for example, takes the place of "epoch", which goes last."""
+    """Builds a table in which "term", for example, takes the place of "epoch", which goes last.
+
+    A number that packs a round and a node, as Paxos's ballot does, is shown there as text.
+    """
     require("pandas")
     import pandas as pd
 
     named = {trace.epoch_word if name == "epoch" else name: each for name, each in columns.items()}
+    epochs = pd.Series(columns.get("epoch", ()))
+    texts = {epoch: trace.epoch_text(int(epoch)) for epoch in epochs.dropna().unique()}
+    if any(text != str(epoch) for epoch, text in texts.items()):
+        named[trace.epoch_word] = epochs.map(texts).astype("str")
     return pd.DataFrame({**named, **columns})
 
 

@@ -204,7 +204,11 @@ def test_in_paxos_a_vote_is_a_promise(protocol: Any, nodes: Any, warm: bool) -> 
     made = protocol(nodes)
     cluster = el.Cluster(made, seed=1, initial_leader=made.labels[0] if warm else None)
     cluster.run(until=2000)
-    last = {v: (b, c) for v, b, c in records(cluster.trace.votes(), "voter", "ballot", "candidate")}
+    votes = cluster.trace.votes()
+    last = {v: (b, c) for v, b, c in records(votes, "voter", "epoch", "candidate")}
+    for table in (votes, cluster.trace.leaders()):
+        texts = [f"{epoch // 1000}.{made.labels[epoch % 1000 - 1]}" for epoch in table["epoch"]]
+        assert list(table["ballot"]) == texts
     assert last == {n.node: (n.epoch, n["promised"]["node"]) for n in cluster.nodes.values()}
 
 
