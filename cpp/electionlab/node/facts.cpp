@@ -29,7 +29,9 @@ EL_SMALL Value Facts::to_value() const {
                        {"deadlines_ms", Value::Dict{{"heartbeat", time(deadlines.heartbeat)},
                                                     {"reply", time(deadlines.reply)},
                                                     {"renewal", time(deadlines.renewal)},
-                                                    {"request", time(deadlines.request)}}}};
+                                                    {"request", time(deadlines.request)}}},
+                       {"deadline_misses", Value::Dict{{"heartbeat", deadlines.heartbeat_misses},
+                                                       {"reply", deadlines.reply_misses}}}};
 }
 
 }  // namespace electionlab

@@ -65,6 +65,11 @@ struct Deadlines {
     Duration reply{};      ///< from the reply to one heartbeat to the next reply
     Duration renewal{};    ///< from the sending of an answered renewal to the next answer
     Duration request{};    ///< for the round trip of every single request
+    /// How many followers must miss the deadline of the heartbeats, or of the replies, at once. If
+    /// it is above 1, a silent link may cause at most one attempt to depose the leader per
+    /// deadline.
+    NodeId heartbeat_misses = 1;
+    NodeId reply_misses = 1;
 };
 
 /// Every field has a safe default, so a protocol declares only what it knows.

@@ -23,6 +23,9 @@ _STEPS = 1024
 #: The bound treats a machine's longest delays as misses, and all others as if they were just
 #: shorter than those. It tries these numbers of such misses a month.
 _ALLOWED_STALLS = (0, 1e-9, 1e-6, 1e-4, 1e-2, 1, 100)
+#: If several links must be silent at once, the bound tries each of these numbers of deadlines as the
+#: length above which one silence counts by itself.
+_LONG_SILENCES = (4, 16)
 
 
 class Traffic(NamedTuple):
@@ -61,22 +64,46 @@ def missed_deadlines(
         if not (declared := [each[kind] for each in deadlines if each[kind]]):
             continue
         deadline_ms = min(declared) / (1 + drift / 1e6)
-        times_ms = np.linspace(0, 2 * deadline_ms, _STEPS)
-        paths = [
-            (_Path([there] if kind == "heartbeat" else [there, back], times_ms), messages)
-            for there, back, messages in traffic.links
-        ]
-        bounds = [
-            stalls
-            + sum(
-                max(messages, MONTH_MS / min(intervals_ms))
-                * path.chance_of_miss(kind, deadline_ms - queued_ms, interval_ms + late_ms)
-                for path, messages in paths
-            )
-            for stalls, late_ms, queued_ms in set(_machine_limits(config, traffic, nodes, times_ms))
-        ]
+        needed = min(each["deadline_misses"].get(kind, 1) for each in facts)
+        lengths = (1, *_LONG_SILENCES) if needed > 1 else (1,)
+        times_ms = {n: np.linspace(0, 2 * n * deadline_ms, _STEPS) for n in lengths}
+        paths = {
+            n: [
+                (_Path([there] if kind == "heartbeat" else [there, back], times_ms[n]), messages)
+                for there, back, messages in traffic.links
+            ]
+            for n in lengths
+        }
+        bounds = []
+        for stalls, late_ms, queued_ms in set(_machine_limits(config, traffic, nodes, times_ms[1])):
+            silences = {
+                n: sum(
+                    max(messages, MONTH_MS / min(intervals_ms))
+                    * path.chance_of_miss(kind, n * deadline_ms - queued_ms, interval_ms + late_ms)
+                    for path, messages in paths[n]
+                )
+                for n in lengths
+            }
+            # A stall of the leader's machine silences all of its links at once.
+            bounds.append(stalls + _coinciding(silences, needed, deadline_ms + interval_ms))
         total += min(bounds, default=math.inf)
     return float(total)
+
+
+def _coinciding(silences: Mapping[int, float], needed: int, deadline_ms: float) -> float:
+    """Bounds how often a month ``needed`` independent links miss a deadline at once.
+
+    ``silences[n]`` is how often a month some link is silent for n deadlines. Such a long silence
+    counts by itself. A shorter one causes at most n attempts to depose the leader, and each further
+    link must be silent during one of these. A duplicated request gives it a second chance.
+    """
+    return min(
+        silences[n]
+        + silences[1] * min(1, 2 * n * silences[1] * n * deadline_ms / MONTH_MS) ** (needed - 1)
+        if n > 1
+        else silences[1]
+        for n in silences
+    )
 
 
 def _machine_limits(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import runpy
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from electionlab import _core
 from electionlab.cluster.cluster import make_config
 from electionlab.sweeps import intervals, needless
 from electionlab.sweeps.deadlines import MONTH_MS
+from tests.support import ROOT
 
 FAMILIES = {
     cls.name: cls(3) for cls in (el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkRecipe, el.Lease)
@@ -138,3 +140,48 @@ def test_a_timeout_policy_has_no_deadlines() -> None:
             return 54, 300
 
     assert bound(el.Raft(3, timeout_policy=Hasty())) == math.inf
+
+
+@pytest.mark.parametrize("nodes", [3, 4, 5])
+@pytest.mark.parametrize("preset", ["etcd", "hashicorp_raft", "kafka_kraft"])
+@pytest.mark.parametrize("kind", ["heartbeat", "reply"])
+def test_it_takes_the_declared_number_of_silent_links_to_depose_a_leader(
+    kind: str, preset: str, nodes: int
+) -> None:
+    protocol = el.presets[preset].make(nodes)
+    if kind == "heartbeat":
+        protocol = protocol.replace(check_quorum=False)
+    needed = protocol.facts["deadline_misses"][kind]
+    assert needed > 1
+    for silent in (needed - 1, needed):
+        cluster = el.Cluster(protocol, initial_leader=nodes, seed=1, record=False)
+        for node in range(1, silent + 1):
+            cluster.cut(*((nodes, node) if kind == "heartbeat" else (node, nodes)))
+        cluster.run_for(60_000)
+        assert (cluster.metrics["leaderships"] > 1) == (silent == needed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "network",
+    [
+        el.Network(loss_probability=0.02),
+        el.Network(loss_probability=0.0003, retransmission_timeout_ms=250),
+    ],
+    ids=["loss", "tcp"],
+)
+def test_the_bound_for_several_silent_links_is_above_the_sampled_rate(network: el.Network) -> None:
+    raft = el.Raft(3, election_timeout_ms=(210, 260), pre_vote=True)
+    sampled = el.sweeps.needless_elections(raft, network, count_events=0, relative_error=0.2)
+    with_pre_vote, without = (
+        bound(each, network=network) for each in (raft, raft.replace(pre_vote=False))
+    )
+    assert 0 < sampled.low < sampled.high < with_pre_vote < without / 10
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_the_defaults_of_etcd_are_shown_to_be_safe_between_regions() -> None:
+    bench = runpy.run_path(str(ROOT / "bench/accuracy/tradeoff_choice.py"))
+    etcd = el.presets["etcd"].make(bench["REGIONS"])
+    assert bound(etcd, network=bench["regions"](0.001)) < 0.1

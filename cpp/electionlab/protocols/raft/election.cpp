@@ -240,6 +240,12 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
         return std::tuple(one.term, one.index, extensions.priority(a), b) >
                std::tuple(other.term, other.index, extensions.priority(b), a);
     });
+    // PreVote needs a majority that has not heard from the leader, and CheckQuorum is content with
+    // the replies of a majority.
+    const bool is_plain = extensions.quorum.kind == Quorum::Kind::majority &&
+                          extensions.nodes_are_equal() && options.retry_interval.ns == 0 &&
+                          options.candidate_timeouts.all.empty();
+    const auto majority = static_cast<NodeId>(quorum_size(nodes));
     return {
         .usual_leader = are_alike ? UsualLeader::any : UsualLeader::unknown,
         .heartbeat_interval = options.heartbeat_interval,
@@ -252,7 +258,9 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
         .reply_timeout = {std::max(longest, options.candidate_timeouts.longest()),
                           "election timeout"},
         .deadlines = {.heartbeat = std::max(shortest, nanoseconds(1)),
-                      .reply = extensions.check_quorum ? quorum_timeout : Duration{}}};
+                      .reply = extensions.check_quorum ? quorum_timeout : Duration{},
+                      .heartbeat_misses = is_plain && extensions.pre_vote ? majority : 1,
+                      .reply_misses = is_plain ? nodes - majority + 1 : 1}};
 }
 
 template <std::size_t MaxNodes>
