@@ -167,6 +167,20 @@ def test_every_protocol_gives_the_numbers_of_a_sweep_with_random_settings(
         assert not watched.errors
 
 
+@pytest.mark.filterwarnings("ignore:.*not below")
+@pytest.mark.parametrize("settings", ["protocol=raft&timeout=30-60", "protocol=bully&timeout=30"])
+def test_the_heartbeats_do_not_follow_a_timeout_that_is_too_short(
+    browser: Any, playground: str, settings: str
+) -> None:
+    with Watched(browser, **LAPTOP) as watched:
+        watched.page.goto(f"{playground}#{settings}")
+        watched.page.wait_for_selector(".el-clock")
+        protocol = in_python(watched.page)["protocol"]
+        assert protocol.options["heartbeat_interval_ms"] == 50
+        assert protocol.facts["deadlines_ms"]["heartbeat"] == 30
+        assert not watched.errors
+
+
 def test_on_a_phone_a_student_splits_the_network_and_a_reload_loses_nothing(
     browser: Any, playground: str, tmp_path: Path
 ) -> None:

@@ -35,6 +35,12 @@ void DetectorOptions::validate() const {
     }
 }
 
+void DetectorOptions::derive(const Value& given) {
+    if (detector == DetectorKind::fixed) {
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "timeout_ms", timeout);
+    }
+}
+
 std::vector<std::string> DetectorOptions::warnings() const {
     return detector == DetectorKind::fixed
                ? late_heartbeats(heartbeat_interval, "timeout_ms", timeout)

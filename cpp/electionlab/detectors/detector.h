@@ -83,6 +83,7 @@ struct DetectorOptions {
                "For 'phi': time added to the mean gap to tolerate ordinary pauses.");
     }
     void validate() const;
+    void derive(const Value& given);
     [[nodiscard]] std::vector<std::string> warnings() const;
 
     [[nodiscard]] PhiAccrual::Options phi() const {

@@ -225,6 +225,16 @@ std::vector<std::string> option_warnings(const Options& options) {
     }
 }
 
+/// The shortest time that a timeout can have, which is a duration or a range.
+template <class Timeout>
+Duration shortest_of(const Timeout& timeout) {
+    if constexpr (requires { timeout.min; }) {
+        return timeout.min;
+    } else {
+        return timeout;
+    }
+}
+
 /// Returns a warning if the heartbeat `interval` is not shorter than the followers' timeout. With
 /// such settings, followers time out although the leader is alive, so the cluster would hold
 /// elections forever. `silence` is the followers' timeout, and `name` is the name of the option
@@ -232,18 +242,38 @@ std::vector<std::string> option_warnings(const Options& options) {
 template <class Silence>
 std::vector<std::string> late_heartbeats(Duration interval, std::string_view name,
                                          const Silence& silence) {
-    Duration least;
-    if constexpr (requires { silence.min; }) {
-        least = silence.min;
-    } else {
-        least = silence;
-    }
-    if (interval < least) {
+    if (interval < shortest_of(silence)) {
         return {};
     }
+    // A distribution may consist of thousands of samples.
+    const Value value = detail::option_value(silence);
     return {"heartbeat_interval_ms=" + show(interval.to_ms()) + ": not below " + std::string(name) +
-            "=" + show(detail::option_value(silence)) +
+            (value.get_if<Value::Dict>() != nullptr
+                 ? ", which can be " + show(shortest_of(silence).to_ms())
+                 : "=" + show(value)) +
             ", so followers may suspect a leader that is alive"};
+}
+
+/// Keeps an interval below the timeout that must outlast it, unless both are among the `given`
+/// options. A default stays as long as it fits. Otherwise the timeout is three intervals, or a
+/// range of three to six.
+template <class Timeout>
+EL_SMALL void fit_interval(const Value& given, std::string_view interval_name, Duration& interval,
+                           std::string_view timeout_name, Timeout& timeout) {
+    const Duration least = shortest_of(timeout);
+    // A tiny timeout was probably given in seconds, so the warning about it must stay.
+    if (interval < least || least < ms(3)) {
+        return;
+    }
+    if (given[interval_name].is_null()) {
+        interval = {least.ns / 3};
+    } else if (given[timeout_name].is_null()) {
+        if constexpr (requires { timeout.min; }) {
+            timeout = {capped_product(interval, 3), capped_product(interval, 6)};
+        } else {
+            timeout = capped_product(interval, 3);
+        }
+    }
 }
 
 /// Sets an option to `value`, unless its `name` is among the `given` options.

@@ -61,6 +61,7 @@ _TIMEOUT_LABELS = {
     "backoff_ms": "Backoff",
     "timeout_ms": "Timeout",
 }
+_HEARTBEATS = ("heartbeat_interval_ms", "check_interval_ms")
 _ROUND_VALUES_MS = [
     n * 10**power for power in range(5) for n in (10, 12, 15, 20, 25, 30, 40, 50, 60, 80)
 ]
@@ -190,7 +191,7 @@ def round_values(now_ms: float) -> list[float]:
 
 
 def variants(
-    protocol: Protocol, network: Network | None, name: str, values: Sequence[Any]
+    protocol: Protocol, network: Network | None, name: str, values: Sequence[Any], **fixed: Any
 ) -> dict[Any, tuple[Protocol, dict[str, Any]]]:
     """Returns the protocol and its point for each of the values that the protocol accepts."""
     found = {}
@@ -198,7 +199,7 @@ def variants(
         # A student may try risky values, and will see what happens.
         with warnings.catch_warnings(), contextlib.suppress(ValueError):
             warnings.simplefilter("ignore")
-            variant = protocol.replace(**{name: value})
+            variant = protocol.replace(**fixed, **{name: value})
             found[value] = variant, _sweep_point_definition(variant, network)
     return found
 
@@ -264,11 +265,14 @@ def _timeout_control(
         return None
     now = canonical(protocol.options[name])
     found = {"option": name, "title": _TIMEOUT_LABELS[name], "default": options[name]["default"]}
+    # A timeout that is too short for the heartbeats is worth trying, so they must not follow it.
+    fixed = {key: canonical(protocol.options[key]) for key in _HEARTBEATS if key in options}
+    found["heartbeats"] = fixed
     if isinstance(now, list):
         return found | {"limits": [min(10, now[0]), 2 * now[1]], "experiments": {}}
     values = round_values(now)
     # The moment of the crash depends on the time between renewals, which may follow the timeout.
-    points = variants(protocol, network, name, values)
+    points = variants(protocol, network, name, values, **fixed)
     experiments = {
         ms: [point["experiment"], heartbeat_interval_of(variant, None, any_phase=True)]
         for ms, (variant, point) in points.items()

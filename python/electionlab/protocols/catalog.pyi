@@ -635,7 +635,8 @@ class ZkRecipe(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         session_timeout_ms: How long a client may be silent before the service expires its
-            session, rounded up to the next tick. Default 300.
+            session, rounded up to the next tick. If the default does not fit tick_ms, it is six
+            ticks. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2
             to 20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.
             Default 50.
@@ -702,7 +703,8 @@ class ZkLock(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         session_timeout_ms: How long a client may be silent before the service expires its
-            session, rounded up to the next tick. Default 300.
+            session, rounded up to the next tick. If the default does not fit tick_ms, it is six
+            ticks. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2
             to 20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.
             Default 50.
@@ -930,7 +932,8 @@ class Lease(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last
-            request that it granted; above 0. Default 150.
+            request that it granted; above 0. If the default is not above renew_interval_ms, it
+            is three times that. Default 150.
         renew_interval_ms: Time between a holder's renewal requests. Must be below the part of
             lease_ttl_ms that the holder relies on. If not given, it is a third of lease_ttl_ms.
             Default 50.
@@ -988,9 +991,10 @@ class KubernetesLease(Protocol):
         lease_duration_ms: How long the record must stay unchanged before a candidate takes
             over; at least 1000. The record stores it rounded down to whole seconds. At 10000 or
             less, the times that are not given shrink in proportion, unless renew_deadline_ms is
-            given. Default 15000.
+            given. If the default is not above that, it is half as long again. Default 15000.
         renew_deadline_ms: How long a leader tries to renew before it gives up; below
-            lease_duration_ms and above retry_period_ms times the jitter factor. Default 10000.
+            lease_duration_ms and above retry_period_ms times the jitter factor. If the default
+            is too short for that, it is five retry periods. Default 10000.
         retry_period_ms: Time between a leader's renewals, and between retries; above 0. If the
             default does not fit, it is a fifth of renew_deadline_ms. Default 2000.
         jitter_percent: A candidate adds a random delay of up to this percentage of

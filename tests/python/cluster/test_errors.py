@@ -449,16 +449,22 @@ def test_command_arguments_must_be_finite(value: float) -> None:
     ("make", "said"),
     [
         (
-            lambda: el.Raft(3, heartbeat_interval_ms=150),
+            lambda: el.Raft(3, heartbeat_interval_ms=150, election_timeout_ms=(150, 300)),
             r"=150.0: not below election_timeout_ms=\[150.0",
         ),
         (
-            lambda: el.Bully(3, heartbeat_interval_ms=500),
+            lambda: el.Bully(3, heartbeat_interval_ms=500, leader_timeout_ms=200),
             "=500.0: not below leader_timeout_ms=200.0",
         ),
         (
-            lambda: el.protocols.make_protocol("ring", 3, {"leader_timeout_ms": 10}),
+            lambda: el.Ring(3, leader_timeout_ms=10, heartbeat_interval_ms=50),
             "leader_timeout_ms=10",
+        ),
+        (
+            lambda: el.Raft(
+                3, election_timeout_ms=el.delays.empirical(range(40, 99)), heartbeat_interval_ms=50
+            ),
+            "election_timeout_ms, which can be 40.0,",
         ),
     ],
 )

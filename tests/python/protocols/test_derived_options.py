@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 import electionlab as el
+from electionlab.sweeps import plot_text
 
 CLASSES = el.protocols.PROTOCOLS
 RINGS = [cls for cls in CLASSES.values() if "shuffle" in cls(3).options]
@@ -27,6 +28,52 @@ def test_no_timeout_is_refused_because_of_an_option_that_was_not_given(name: str
                 changed = protocol.replace(**{option: value})
                 assert changed.options[option] == pytest.approx(value)
                 assert changed.replace(**{option: time}) == protocol
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("name", CLASSES)
+@pytest.mark.parametrize("factor", [0.1, 100])
+def test_any_one_time_can_be_changed_without_an_error_or_a_warning(
+    name: str, factor: float
+) -> None:
+    protocol = PROTOCOLS[name]
+    for option, time in protocol.options.items():
+        if option.endswith("_ms") and np.any(time):
+            value = np.multiply(time, factor).tolist()
+            changed = protocol.replace(**{option: value})
+            assert changed.options[option] == pytest.approx(value)
+            assert changed.replace(**{option: time}) == protocol
+
+
+@pytest.mark.parametrize(
+    ("protocol", "option", "follows"),
+    [
+        (el.Bully(3, heartbeat_interval_ms=1000), "leader_timeout_ms", 3000),
+        (el.Ring(3, leader_timeout_ms=45), "heartbeat_interval_ms", 15),
+        (el.Raft(3, heartbeat_interval_ms=1000), "election_timeout_ms", [3000, 6000]),
+        (el.Raft(3, election_timeout_ms=(3000, 6000)), "heartbeat_interval_ms", 50),
+        (el.MultiPaxos(3, failure_timeout_ms=(45, 90)), "heartbeat_interval_ms", 15),
+        (el.ZkRecipe(3, tick_ms=2000), "session_timeout_ms", 12_000),
+        (el.Lease(3, renew_interval_ms=10_000), "lease_ttl_ms", 30_000),
+    ],
+)
+def test_a_cluster_with_one_given_time_keeps_its_leader(
+    protocol: Any, option: str, follows: Any
+) -> None:
+    assert protocol.options[option] == follows
+    cluster = el.Cluster(protocol, initial_leader=3, seed=1)
+    cluster.run_for(20 * protocol.facts["time_scale_ms"])
+    assert cluster.metrics["leaderships"] == 1
+
+
+def test_a_sweep_names_the_options_that_follow() -> None:
+    def described(protocol: Any, *lows: int) -> list[str]:
+        over = {"election_timeout_ms": [(low, 2 * low) for low in lows]}
+        result = el.sweep(protocol, over, trials=2, threads=1)
+        return [str(result), result._repr_html_(), plot_text.caption(result)]
+
+    assert all("heartbeat" in text for text in described(el.Raft(3), 45, 150))
+    assert not any("heartbeat" in text for text in described(el.Raft(3), 150, 300))
 
 
 def test_a_real_session_timeout_needs_no_second_option() -> None:

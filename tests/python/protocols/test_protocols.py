@@ -268,8 +268,10 @@ LATE = {
 def test_heartbeats_slower_than_the_timeout_are_allowed_with_a_warning(name: str) -> None:
     """Every protocol warns, stays safe, and lets time advance."""
     ((option, value),) = LATE[name].items()
+    defaults = el.protocols.make_protocol(name, 5).options
+    times = {key: time for key, time in defaults.items() if key.endswith("_ms")}
     with pytest.warns(UserWarning, match=rf"{option}={value}(\.0)?: not below \w+="):
-        protocol = el.protocols.make_protocol(name, 5, LATE[name])
+        protocol = el.protocols.make_protocol(name, 5, times | LATE[name])
     cluster = el.Cluster(protocol, seed=4)
     cluster.run(until=20_000)
     assert cluster.event_count < 100_000

@@ -80,3 +80,8 @@ def test_a_point_with_two_leaders_is_marked_and_gets_no_star(
     assert [timeouts[round(frame.get_x() + 0.5)] for frame in marks(cells, "extreme")] == stars
     result.plot_ecdf(ax=curves)
     assert sum("two leaders" in text.get_text() for text in curves.get_legend().texts) == red
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_trial_replays_if_only_the_flag_of_two_leaders_was_kept() -> None:
+    assert el.sweep(el.Bully(3), measures=["agreed_ms"], trials=1).cluster(0, 0).leader == 2

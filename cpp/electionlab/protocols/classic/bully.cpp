@@ -8,6 +8,8 @@
 namespace electionlab {
 
 EL_SMALL void BullyOptions::derive(const Value& given) {
+    fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "leader_timeout_ms",
+                 leader_timeout);
     if (answer_timeout >= coordinator_timeout) {
         unless_given(given, "coordinator_timeout_ms", coordinator_timeout,
                      capped_product(answer_timeout, 3));

@@ -52,6 +52,10 @@ struct GarciaMolinaOptions {
                "coordinator or, if halted, starts an election. Should exceed check_interval_ms.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given) {
+        fit_interval(given, "check_interval_ms", check_interval, "coordinator_timeout_ms",
+                     coordinator_timeout);
+    }
     [[nodiscard]] std::vector<std::string> warnings() const {
         if (check_interval < coordinator_timeout) {
             return {};

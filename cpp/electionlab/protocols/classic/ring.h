@@ -75,6 +75,10 @@ struct RingOptions : RingOrder {
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given) {
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "leader_timeout_ms",
+                     leader_timeout);
+    }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "leader_timeout_ms", leader_timeout);
     }

@@ -53,6 +53,9 @@ struct OmegaOptions {
                "How much a timeout grows each time it expires; above 0.");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given) {
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "timeout_ms", timeout);
+    }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "timeout_ms", timeout);
     }

@@ -73,6 +73,9 @@ struct SwimOptions {
                "If False, it draws each target independently (3.1).");
     }
     void validate(NodeId nodes) const;
+    void derive(const Value& given) {
+        fit_interval(given, "ping_timeout_ms", ping_timeout, "period_ms", period);
+    }
     [[nodiscard]] std::vector<std::string> warnings() const {
         if (ping_timeout < period) {
             return {};

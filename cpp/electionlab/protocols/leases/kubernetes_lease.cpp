@@ -61,6 +61,17 @@ K::Record own_record(const K::Context& ctx, std::int64_t process, Instant now) {
 
 EL_SMALL void KubernetesOptions::derive(const Value& given) {
     // The flags of Kubernetes are independent of each other, so a default stays as long as it fits.
+    const std::int64_t percent = std::clamp<std::int64_t>(jitter_percent, 0, 10'000);
+    const auto retries_too_late = [&] {
+        return renew_deadline.ns <= retry_period.ns / 100 * percent;
+    };
+    if (!given["retry_period_ms"].is_null() && retries_too_late()) {
+        unless_given(given, "renew_deadline_ms", renew_deadline, capped_product(retry_period, 5));
+    }
+    if (lease_duration <= renew_deadline) {
+        unless_given(given, "lease_duration_ms", lease_duration,
+                     capped_product({renew_deadline.ns / 2}, 3));
+    }
     const bool is_short = lease_duration <= renew_deadline &&
                           given["renew_deadline_ms"].is_null() &&
                           !mutations.has(KubernetesMutation::retry_longer_than_ttl);
@@ -68,9 +79,7 @@ EL_SMALL void KubernetesOptions::derive(const Value& given) {
         renew_deadline = {lease_duration.ns * 2 / 3};
         unless_given(given, "request_timeout_ms", request_timeout, {renew_deadline.ns / 2});
     }
-    const std::int64_t percent = std::clamp<std::int64_t>(jitter_percent, 0, 10'000);
-    if (renew_deadline.ns > 0 &&
-        (is_short || renew_deadline.ns <= retry_period.ns / 100 * percent)) {
+    if (renew_deadline.ns > 0 && (is_short || retries_too_late())) {
         unless_given(given, "retry_period_ms", retry_period, {renew_deadline.ns / 5});
     }
 }

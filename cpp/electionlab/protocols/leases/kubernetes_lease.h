@@ -61,10 +61,12 @@ struct KubernetesOptions {
         option("lease_duration_ms", self.lease_duration,
                "How long the record must stay unchanged before a candidate takes over; at least "
                "1000. The record stores it rounded down to whole seconds. At 10000 or less, the "
-               "times that are not given shrink in proportion, unless renew_deadline_ms is given.");
+               "times that are not given shrink in proportion, unless renew_deadline_ms is given. "
+               "If the default is not above that, it is half as long again.");
         option("renew_deadline_ms", self.renew_deadline,
                "How long a leader tries to renew before it gives up; below lease_duration_ms and "
-               "above retry_period_ms times the jitter factor.");
+               "above retry_period_ms times the jitter factor. If the default is too short for "
+               "that, it is five retry periods.");
         option("retry_period_ms", self.retry_period,
                "Time between a leader's renewals, and between retries; above 0. If the default "
                "does not fit, it is a fifth of renew_deadline_ms.");

@@ -120,6 +120,10 @@ struct RaftOptions {
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
     void prepare(NodeId);
+    void derive(const Value& given) {
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "election_timeout_ms",
+                     election_timeout);
+    }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "election_timeout_ms", election_timeout);
     }

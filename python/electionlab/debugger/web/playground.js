@@ -159,6 +159,11 @@ export class Playground {
             else values[name] = value;
         };
         if (timeout) set(options, timeout.option, ms, String(ms) === String(timeout.default));
+        // If the two do not fit and one is left out, the engine would change that one.
+        for (const [name, interval] of Object.entries(timeout?.heartbeats ?? {})) {
+            if ([ms].flat()[0] > interval) continue;
+            Object.assign(options, { [timeout.option]: ms, [name]: interval });
+        }
         if (bugs !== initial.bugs) set(options, "mutations", [bugs], !bugs);
         if (String(delay) !== String(initial.delay)) network.one_way_delay_ms = delay;
         // Dividing by 100 would give a neighbour of some decimal fractions.
