@@ -32,6 +32,7 @@ class Pool(Generic[Tag]):
 
     Attributes:
         is_local: Whether jobs run on the pool's own threads. Otherwise they must be picklable.
+        shares_memory: Whether they run in this process, so that a flag can stop them.
         is_dask: Whether they run on a Dask cluster.
         stopping: Is set by `stop`. A local job should watch it, because Python waits for its
             threads before it exits.
@@ -50,6 +51,7 @@ class Pool(Generic[Tag]):
             system.warn_of_one_core("executor", executor)
             executor = None
         self.is_local = executor is None
+        self.shares_memory = self.is_local or system.is_thread_pool(executor)
         self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
         self.stopping = threading.Event()
         self._is_closed = False

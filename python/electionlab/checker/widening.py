@@ -145,7 +145,11 @@ def widen(
         last: CheckResult | None = partial_result()
         if last is not None:
             last._take_over_searches(done)
-        return last
+            return last
+        # The signal came just as a search ended, so that its result is lost.
+        if done:
+            done[-1].interrupted = True
+        return done[-1] if done else None
 
     for level in _LEVELS:
         wider = request | {

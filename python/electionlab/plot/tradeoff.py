@@ -238,11 +238,13 @@ class _Chart:
         """Draws a faint line through the marks of each colour."""
         for name, colour in self.colours.items():
             own = [m for m in self.marks if m.colour == name and math.isfinite(m.shown_rate)]
-            # A loose bound among known rates would look like a peak.
-            own = [
-                m for m in own if not (m.objection or m.rate.low <= 0 < self.floor < m.rate.high)
-            ]
-            self._line([*map(self._place, own)], 3 * room.FAINT, color=colour, alpha=0.35, lw=1)
+            # A loose bound among known rates would look like a peak, so the line has a gap there.
+            for is_gap, run in itertools.groupby(
+                own, lambda m: bool(m.objection) or m.rate.low <= 0 < self.floor < m.rate.high
+            ):
+                if not is_gap:
+                    places = [*map(self._place, run)]
+                    self._line(places, 3 * room.FAINT, color=colour, alpha=0.35, lw=1)
 
     def draw(self, mark: Mark, other_name: str) -> None:
         """Draws a mark's symbol, and an interval or an arrow along each axis."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 NEGLIGIBLE = 0.01
 #: The verdicts on a setting without an objection.
 ACCEPTABLE, UNDECIDED, TOO_MANY = "acceptable", "may exceed the limit", "too many elections"
-UNFINISHED = "unfinished failovers"
+UNFINISHED, TWO_LEADERS = "unfinished failovers", "two leaders"
 # The figure of a larger grid names its points by colour and symbol.
 _MAX_LABELS = 9
 
@@ -209,6 +209,16 @@ class Tradeoff:
             if len(faster) < len(self._with_verdict(UNDECIDED)):
                 found.append(
                     "Slower settings were estimated only roughly, so they may be safer than shown."
+                )
+            if rivals := [
+                one
+                for one in self._with_verdict(TWO_LEADERS)
+                if one.failover_ms.value < time.value
+                and one.needless_per_month.high <= self.tolerated_per_month
+            ]:
+                found.append(
+                    f"Faster and within the limit, but with two leaders more often than the safest "
+                    f"setting: {self._named(rivals)}. More trials detect smaller differences."
                 )
             others = (one for one in self._with_verdict(ACCEPTABLE) if one is not best)
             if math.isinf(time.high):

@@ -453,7 +453,7 @@ def _sample_rate(
         )
         lows, highs = np.maximum(0, means - 1.96 * errors), means + 1.96 * errors
         precise = error <= effort.relative_error or effort.decides(lows.max(), highs.max())
-        is_safe = value < effort.negligible or bound < (effort.limit or 0)
+        is_safe = value < effort.negligible or bound < (effort.limit or 0) / 100
         if (enough and precise) or is_safe or samplers[0].trials >= budget:
             break
     trials = sum(sampler.trials for sampler in samplers)

@@ -33,6 +33,7 @@ from electionlab.protocols.catalog import OptionsByNode, Protocol
 from electionlab.sweeps import needless, split_brain
 from electionlab.sweeps.choice import (
     ACCEPTABLE,
+    TWO_LEADERS,
     UNDECIDED,
     UNFINISHED,
     Setting,
@@ -48,7 +49,7 @@ from electionlab.sweeps.estimates import (
     difference,
     threshold_of,
 )
-from electionlab.sweeps.points import shown
+from electionlab.sweeps.points import changing_options, shown
 from electionlab.sweeps.rare_causes import values_named
 from electionlab.sweeps.result import FAILOVER_MEASURES, Sweep
 from electionlab.sweeps.run import Precision, requested_measures, sweep, warnings_of
@@ -139,7 +140,8 @@ def tradeoff(
         max_trials: As for `needless_elections`, at a point on which the choice depends.
         count_events: Likewise. The default is 100 million, or a million with code in Python.
         threads: As for `sweep`.
-        executor: As for `sweep`. It also estimates the rates.
+        executor: As for `sweep`. It also estimates the rates. After Ctrl-C, a remote worker
+            finishes the rate that it has begun.
         save: A journal of the failovers, as for `sweep`. The rates are not saved.
         resume: As for `sweep`.
         progress: As for `sweep`. A function gets the numbers of finished and planned estimates.
@@ -246,6 +248,11 @@ class _Search:
         values = points_of(over or [{}])
         self.sweep = self._run(run_sweep, values, later=len(values))
         self.failovers = [self._failover(point) for point in range(len(values))]
+        if all(math.isnan(one.value) for one in self.failovers):
+            raise ValueError(
+                f"measure={self.measure!r}: must be a time that {self.sweep.experiment} measures, "
+                f"but no trial has it; the usual ones are {listed(self.sweep._default_measures())}"
+            )
 
     def _run(self, run_sweep: Callable[..., Sweep], values: Sequence[Any], later: int = 0) -> Sweep:
         before, count = self.finished, len(values)
@@ -276,7 +283,8 @@ class _Search:
     def estimate_rates(self, pool: Pool[int], points: Sequence[int]) -> None:
         """Estimates the rates of some points, roughly at first and thoroughly the second time."""
         waiting, planned, stop = list(points), self.finished + len(points), _core.StopFlag()
-        where = (math.ceil(pool.slots / len(points)), stop) if pool.is_local else (1,)
+        threads = math.ceil(pool.slots / len(points)) if pool.is_local else 1
+        where = (threads, stop) if pool.shares_memory else (threads,)
         errors = []
         try:
             while waiting or pool.busy:
@@ -336,7 +344,7 @@ class _Search:
                 self.failovers[k],
                 self.rates.get(k, _UNKNOWN),
                 shares[k] if shares[k].trials else None,
-                "two leaders" if worse[k] else UNFINISHED if self.failovers[k].censored else "",
+                TWO_LEADERS if worse[k] else UNFINISHED if self.failovers[k].censored else "",
                 point.protocol,
             )
             for k, point in enumerate(self.sweep.points)
@@ -397,16 +405,13 @@ class _Search:
 
     def _assumptions(self, best: Setting | None) -> Iterator[str]:
         """Says what the answer rests on, as far as the table does not show it."""
-        protocols = [point.protocol for point in self.sweep.points]
-        options = [each.options for each in protocols if isinstance(each, Protocol)]
-        if best and options and len({*map(type, protocols)}) == 1:
+        if best and (changing := changing_options(self.sweep.points)):
             following = [
                 f"{name}={value:g}" if isinstance(value, float) else f"{name}={shown(value, name)}"
                 for name, value in best.protocol.options.items()
-                if name not in best.values and any(each.get(name) != value for each in options)
+                if name in changing
             ]
-            if following:
-                yield f"Options change with the swept values. The best has {listed(following)}."
+            yield f"Options change with the swept values. The best has {listed(following)}."
         configs = [point.definition["config"] for point in self.sweep.points]
         if any(config["network"] != configs[0]["network"] for config in configs):
             yield "The network is chosen too. For the best setting on each, make one call for each."

@@ -66,7 +66,7 @@ def test_the_text_names_the_settings_that_may_be_as_good_as_the_best() -> None:
     result = made(*EVERY_KIND)
     text = " ".join(str(result).split())
     named = [k for k, one in enumerate(result.settings) if result.label(one) in text]
-    assert named == [4, 5, 6, 7, 8]
+    assert named == [0, 4, 5, 6, 7, 8]
     assert "&lt;note&gt;" in result._repr_html_()
 
 

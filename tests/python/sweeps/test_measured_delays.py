@@ -161,3 +161,8 @@ def test_samples_are_saved_but_not_printed(tmp_path: Path) -> None:
     assert labels.nunique() == 3
     for each in (action, cluster.trace, *result.points, *labels):
         assert len(str(each)) < SAMPLES.size
+
+
+def test_quantiles_are_not_taken_for_percentiles() -> None:
+    with pytest.raises(ValueError, match=r"times_ms=.*0\.5.*50"):
+        delays.percentiles({0.5: 77, 0.99: 81})

@@ -1,4 +1,4 @@
-"""`tradeoff`: which setting it marks, and where it spends its effort. The seed is always 0."""
+"""`tradeoff`: which setting it marks, and where it spends its effort. The seed is 0 unless given."""
 
 from __future__ import annotations
 
@@ -12,10 +12,11 @@ from typing import Any
 import pytest
 
 import electionlab as el
+from electionlab._util.system import thread_pool
 from electionlab.sweeps import tradeoff
 from tests.python.sweeps.test_needless import LOSSY, by_formula
 from tests.support import ROOT
-from tests.waiting import ctrl_c_raises
+from tests.waiting import ctrl_c_after, ctrl_c_raises
 
 CHOICES = runpy.run_path(str(ROOT / "bench/accuracy/tradeoff_choice.py"))
 CHEAP: dict[str, Any] = {"trials": 400, "count_events": 10**5, "max_trials": 4000}
@@ -125,6 +126,24 @@ def test_ctrl_c_keeps_the_finished_estimates() -> None:
     assert repr(el.partial_result())
 
 
+@pytest.mark.needs("threads")
+def test_ctrl_c_ends_a_long_count_on_the_callers_threads() -> None:
+    network = el.Network(one_way_delay_ms=el.delays.lognormal(10, 0.6), loss_probability=0.01)
+    how: dict[str, Any] = {"trials": 50, "count_events": 10**12, "max_trials": 1000}
+    # Leaving the block waits for the executor's job.
+    with thread_pool(1) as executor, ctrl_c_after(cpu_s=0.8), pytest.raises(KeyboardInterrupt):
+        tradeoff(el.Bully(5), network=network, tolerated_per_month=0.01, executor=executor, **how)
+
+
+@pytest.mark.slow
+def test_the_best_setting_gets_a_rate_although_its_bound_is_just_within_the_limit() -> None:
+    over = {"election_timeout_ms": [(300, 600)]}
+    for seed in (1, 2, 6):
+        best = tradeoff(el.Raft(3), over, network=LOSSY, seed=seed, trials=400).best
+        assert best
+        assert best.needless_per_month.high < 10 * by_formula(3, 300, 600, 0.02)
+
+
 def test_faults_are_not_left_out_of_the_rate_in_silence() -> None:
     pauses = el.actions.at_random(el.actions.pause("follower"), every_ms=10**7, repair_after_ms=500)
     with pytest.warns(el.types.UsageWarning, match="faults"):
@@ -139,6 +158,7 @@ def test_faults_are_not_left_out_of_the_rate_in_silence() -> None:
         ({"statistic": "share"}, "statistic='share'"),
         ({"measure": "messages"}, "measure='messages'"),
         ({"measure": "agred_ms"}, "agreed_ms"),
+        ({"measure": "committed_ms"}, "measure='committed_ms'.*agreed_ms"),
         ({"measures": ["messages"]}, "measure=None"),
         ({"count_events": -1}, "count_events=-1"),
     ],

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
+from electionlab.checker import search
 from electionlab.tools.test_raft.run import EXAMPLE
 from tests.waiting import ctrl_c_after, interrupted, wait_until
 
@@ -74,6 +75,23 @@ def test_ctrl_c_aborts_a_trial_that_would_take_hours() -> None:
         with ctrl_c_after(cpu_s=0.15), pytest.raises(KeyboardInterrupt):
             el.sweep(Endless(3), experiment=experiment, progress=False)
     wait_until(lambda: set(threading.enumerate()) <= before, "the trials have ended")
+
+
+def test_a_signal_that_loses_one_search_keeps_the_earlier_ones(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    explore, reports = search._explore_states, []
+
+    def lose_the_second(*args: Any, **kwargs: Any) -> Any:
+        if reports:
+            raise KeyboardInterrupt
+        reports.append(explore(*args, **kwargs))
+        return reports[0]
+
+    monkeypatch.setattr(search, "_explore_states", lose_the_second)
+    found = interrupted(el.check, el.Raft(2))
+    assert found.interrupted
+    assert found.states > 0
 
 
 def test_an_interrupted_tail_is_a_lower_bound() -> None:
