@@ -98,7 +98,9 @@ def healthy(shortest_ms: int) -> el.Cluster:
     """Nothing fails. The timeouts lie between ``shortest_ms`` and twice as much."""
     with warnings.catch_warnings():  # the figure shows what the warning is about
         warnings.simplefilter("ignore", el.types.UsageWarning)
-        protocol = el.Raft(5, election_timeout_ms=(shortest_ms, 2 * shortest_ms))
+        protocol = el.Raft(
+            5, election_timeout_ms=(shortest_ms, 2 * shortest_ms), heartbeat_interval_ms=50
+        )
     cluster = el.Cluster(protocol, seed=1, network=STEADY, initial_leader=1)
     cluster.run(until=490)
     return cluster

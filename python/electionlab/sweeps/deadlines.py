@@ -23,8 +23,8 @@ _STEPS = 1024
 #: The bound treats a machine's longest delays as misses, and all others as if they were just
 #: shorter than those. It tries these numbers of such misses a month.
 _ALLOWED_STALLS = (0, 1e-9, 1e-6, 1e-4, 1e-2, 1, 100)
-#: If several links must be silent at once, the bound tries each of these numbers of deadlines as the
-#: length above which one silence counts by itself.
+#: If several links must be silent at once, the bound tries each of these numbers of deadlines as
+#: the length above which one silence counts by itself.
 _LONG_SILENCES = (4, 16)
 
 

@@ -1,4 +1,4 @@
-"""`tradeoff`: which setting it marks, and where it spends its effort. The seed is 0 unless given."""
+"""`tradeoff`: which setting it marks, and where it spends its effort. The default seed is 0."""
 
 from __future__ import annotations
 

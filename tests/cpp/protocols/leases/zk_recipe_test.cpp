@@ -538,7 +538,8 @@ TEST_CASE("zk_recipe: invalid options are refused by name", "[zk_recipe][errors]
         return find_protocol("zk_recipe").check_options(options, 3);
     };
     CHECK_THROWS_WITH(check(Dict{{"session_timeout_ms", 0}}), contains("session_timeout_ms=0"));
-    CHECK_THROWS_WITH(check(Dict{{"tick_ms", 200}}), contains("tick_ms=200"));
+    CHECK_THROWS_WITH(check(Dict{{"session_timeout_ms", 300}, {"tick_ms", 200}}),
+                      contains("tick_ms=200"));
     CHECK_THROWS_WITH(check(Dict{{"connect_timeout_ms", List{0, 1}}}),
                       contains("connect_timeout_ms"));
     CHECK_THROWS_WITH(check(Dict{{"watch", "all"}}),
