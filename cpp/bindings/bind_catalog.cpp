@@ -93,6 +93,7 @@ Value describe_value(const CatalogEntry& entry) {
                        {"clock", d.about.clock},
                        {"epochs", d.about.epochs},
                        {"epoch_word", d.about.epoch_word},
+                       {"ballot_base", d.about.ballot_base},
                        {"majority", d.about.majority},
                        {"fails_over", d.about.fails_over},
                        {"loose_epochs", d.about.loose_epochs},

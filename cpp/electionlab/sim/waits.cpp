@@ -57,10 +57,17 @@ EL_SMALL Duration settling_time(const Simulation& simulation) {
     return std::max(ms(1), capped_product(failover, 2));
 }
 
+EL_SMALL Duration end_of(const FaultPlan& plan, Duration at) {
+    if (plan.until == Instant::never()) {
+        return at;
+    }
+    const Duration last = std::max(at, plan.until - Instant{});
+    return std::max(last + plan.repair_after.usual_highest(), end_of(*plan.action, last));
+}
+
 EL_SMALL Duration end_of(const Action& action, Duration at) {
-    if (action.kind == ActionKind::at_random && action.plan.until != Instant::never()) {
-        return std::max(at, action.plan.until - Instant{}) +
-               action.plan.repair_after.usual_highest();
+    if (action.kind == ActionKind::at_random) {
+        return end_of(action.plan, at);
     }
     return action.inner ? end_of(*action.inner, std::max(at, action.at - Instant{}))
                         : at + action.repair_after.value_or(Duration{});

@@ -13,6 +13,7 @@ namespace electionlab {
 
 class Simulation;
 struct Action;
+struct FaultPlan;
 struct SimulationConfig;
 
 /// Twice the time in which the nodes notice a fault and hold one election. It follows from the
@@ -26,6 +27,7 @@ struct SimulationConfig;
 
 /// The latest time at which an action that is applied at `at` is known to have ended.
 [[nodiscard]] Duration end_of(const Action& action, Duration at);
+[[nodiscard]] Duration end_of(const FaultPlan& plan, Duration at);
 
 /// The latest usual time at which a node is switched on.
 [[nodiscard]] Instant latest_start(const SimulationConfig& config);

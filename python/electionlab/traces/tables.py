@@ -78,9 +78,9 @@ def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:
     import pandas as pd
 
     named = {trace.epoch_word if name == "epoch" else name: each for name, each in columns.items()}
-    epochs = pd.Series(columns.get("epoch", ()))
-    texts = {epoch: trace.epoch_text(int(epoch)) for epoch in epochs.dropna().unique()}
-    if any(text != str(epoch) for epoch, text in texts.items()):
+    if "epoch" in columns and trace._has_ballots:
+        epochs = pd.Series(columns["epoch"])
+        texts = {epoch: trace.epoch_text(int(epoch)) for epoch in epochs.dropna().unique()}
         named[trace.epoch_word] = epochs.map(texts).astype("str")
     return pd.DataFrame({**named, **columns})
 

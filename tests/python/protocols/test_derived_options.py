@@ -66,14 +66,24 @@ def test_a_cluster_with_one_given_time_keeps_its_leader(
     assert cluster.metrics["leaderships"] == 1
 
 
-def test_a_sweep_names_the_options_that_follow() -> None:
+def test_a_planted_bug_keeps_the_times_that_do_not_fit() -> None:
+    broken = el.KubernetesLease(2, renew_deadline_ms=20_000, mutations=["retry_longer_than_ttl"])
+    assert broken.options["lease_duration_ms"] == 15_000
+
+
+def test_a_sweep_names_the_options_that_follow(tmp_path: Path) -> None:
     def described(protocol: Any, *lows: int) -> list[str]:
         over = {"election_timeout_ms": [(low, 2 * low) for low in lows]}
         result = el.sweep(protocol, over, trials=2, threads=1)
-        return [str(result), result._repr_html_(), plot_text.caption(result)]
+        result.to_parquet(tmp_path / "result.parquet")
+        loaded = el.sweeps.Sweep.read_parquet(tmp_path / "result.parquet")
+        return [str(result), str(loaded), result._repr_html_(), plot_text.caption(result)]
 
     assert all("heartbeat" in text for text in described(el.Raft(3), 45, 150))
     assert not any("heartbeat" in text for text in described(el.Raft(3), 150, 300))
+    with pytest.warns(el.types.UsageWarning, match="not below"):
+        fixed = described(el.Raft(3, heartbeat_interval_ms=50), 45, 150)
+    assert not any("heartbeat" in text for text in fixed)
 
 
 def test_a_real_session_timeout_needs_no_second_option() -> None:

@@ -228,8 +228,9 @@ LONG_PAUSE = actions.pause("leader", resume_after_ms=200_000)
         actions.at_random(
             actions.pause("leader"), every_ms=(500, 600), until_ms=900, repair_after_ms=(2e5, 2e5)
         ),
+        actions.at_random(LONG_PAUSE, every_ms=(500, 600), until_ms=900),
     ],
-    ids=["pause", "crash", "when", "at_random"],
+    ids=["pause", "crash", "when", "random with a repair", "random with its own repair"],
 )
 def test_a_run_waits_for_the_end_of_a_fault_that_has_not_begun(protocol: Any, fault: Any) -> None:
     cluster = el.Cluster(protocol(3), actions=[fault], seed=1, record=False)
@@ -268,3 +269,14 @@ def test_a_ballot_that_chooses_a_value_is_no_split_vote(seed: int) -> None:
     won = {(b["round"], b["node"]) for b in chosen}
     assert cluster.metrics["epochs_won"] == len(won)
     assert cluster.metrics["split_votes"] == len(tried - won - {max(tried)})
+
+
+def test_a_run_waits_for_followers_whose_timeouts_exceed_the_time_scale() -> None:
+    class Slow(el.TimeoutPolicy):
+        def timeout(self, state: Any, node: Any) -> tuple[int, int]:
+            return 2000, 4000
+
+    cluster = el.Cluster(el.Raft(3, timeout_policy=Slow()), initial_leader=3, seed=1)
+    cluster.isolate(3)
+    assert cluster.run_until_settled()
+    assert cluster.leader in (1, 2)

@@ -286,3 +286,9 @@ def test_a_trace_is_a_sequence_of_rows() -> None:
         trace[len(trace)]
     with pytest.raises(TypeError, match="to_frame"):
         trace["kind"]  # type: ignore[call-overload]
+
+
+def test_the_column_of_ballots_has_text_even_before_the_first_ballot() -> None:
+    cluster = el.Cluster(el.MultiPaxos(3), seed=1)
+    cluster.run_for(1)
+    assert set(cluster.trace.to_frame()["ballot"]) == {"0"}

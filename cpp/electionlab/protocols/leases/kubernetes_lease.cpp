@@ -68,13 +68,13 @@ EL_SMALL void KubernetesOptions::derive(const Value& given) {
     if (!given["retry_period_ms"].is_null() && retries_too_late()) {
         unless_given(given, "renew_deadline_ms", renew_deadline, capped_product(retry_period, 5));
     }
-    if (lease_duration <= renew_deadline) {
+    const bool must_fit = !mutations.has(KubernetesMutation::retry_longer_than_ttl);
+    if (must_fit && lease_duration <= renew_deadline) {
         unless_given(given, "lease_duration_ms", lease_duration,
                      capped_product({renew_deadline.ns / 2}, 3));
     }
-    const bool is_short = lease_duration <= renew_deadline &&
-                          given["renew_deadline_ms"].is_null() &&
-                          !mutations.has(KubernetesMutation::retry_longer_than_ttl);
+    const bool is_short =
+        must_fit && lease_duration <= renew_deadline && given["renew_deadline_ms"].is_null();
     if (is_short) {
         renew_deadline = {lease_duration.ns * 2 / 3};
         unless_given(given, "request_timeout_ms", request_timeout, {renew_deadline.ns / 2});
