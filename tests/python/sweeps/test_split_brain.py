@@ -58,9 +58,9 @@ def test_every_result_knows_its_shares(measures: Any, tmp_path: Path) -> None:
 def test_tables_show_two_leaders_if_any_trial_had_them(timeouts: tuple[int, int]) -> None:
     result, is_seen = bully(*timeouts, measures=["agreed_ms"]), timeouts[0] < 10
     assert ("two leaders" in str(result)) == is_seen
-    assert ("split_brain_share" in str(result._repr_html_())) == is_seen
     expected = [ms < 10 for ms in timeouts] if is_seen else []
     assert list(result.to_frame().get("split_brain_share", [])) == expected
+    assert ("split_brain_share" in str(result._repr_html_())) == is_seen
 
 
 @pytest.mark.parametrize(("timeouts", "red", "stars"), [((5, 50, 90), 1, [50]), ((2, 5), 2, [])])
