@@ -44,8 +44,8 @@ def options(protocol: str, base: str = "") -> Rows:
     for option in el.protocols.PROTOCOLS[protocol].about["options"]:
         if option in common:
             continue
-        museum = "[the museum](../teaching/museum.md)"
-        meaning = escaped(option["doc"]).replace("docs/teaching/museum.md", museum)
+        museum = "[the museum](../validation/museum.md)"
+        meaning = escaped(option["doc"]).replace("docs/validation/museum.md", museum)
         if option["choices"] and museum not in meaning:
             meaning += f" Choices: {', '.join(f'`{literal(c)}`' for c in option['choices'])}."
         yield f"`{option['name']}`", f"`{literal(option['default'])}`", meaning

@@ -14,7 +14,7 @@ from tests.support import ROOT
 sys.path.append(str(ROOT / "dev/generate"))
 import museum
 
-PAGE = ROOT / "docs/teaching/museum.md"
+PAGE = ROOT / "docs/validation/museum.md"
 
 
 def test_the_page_shows_every_exhibit_and_every_textbook_mistake() -> None:

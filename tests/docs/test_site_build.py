@@ -65,7 +65,7 @@ def test_each_notebook_can_be_downloaded_and_its_exercises_lead_there(site: Path
 
 
 def test_the_museums_page_has_every_exhibit_and_the_drawn_figures(site: Path) -> None:
-    page = (site / "docs/teaching/museum.html").read_text(encoding="utf-8")
+    page = (site / "docs/validation/museum.html").read_text(encoding="utf-8")
     assert [name for name in el.museum.names() if f'id="{name}"' not in page] == []
     assert tuple(re.findall(r'<img src="[^"]*/museum/([\w-]+)\.png"', page)) == DRAWN
 

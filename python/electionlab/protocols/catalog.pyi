@@ -143,7 +143,7 @@ class Raft(Protocol):
             True.
         election_timer_waits_for_disk: Whether the election timer starts only after the node has
             written its vote or its new entries. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'double_vote',
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of 'double_vote',
             'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader',
             'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check',
             'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted',
@@ -226,7 +226,7 @@ class Bully(Protocol):
         announce_at_once: The shortcut of many courses: if the second highest node notices that
             the highest is silent, it announces itself without sending ELECTION. A wrong
             suspicion then creates two leaders. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'asks_lower_nodes', 'no_second_timeout', 'no_dedupe'. Default ().
 
     Raises:
@@ -285,7 +285,7 @@ class Ring(Protocol):
         shuffle: With True, each run and each trial draws its own uniformly random order, which
             is used instead of `order`. A whole number above 0 is the seed of one order for all
             runs. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'first_on_list_leads', 'no_coordinator_round', 'dead_not_skipped', 'orphans_pass'.
             Default ().
 
@@ -662,7 +662,7 @@ class ZkRecipe(Protocol):
         poll_interval_ms: How often a follower lists the znodes to find out who leads. With 0,
             it does so only when a watch fires. If not given, it follows the session timeout as
             tick_ms does. Default 50.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
 
     Raises:
@@ -796,7 +796,7 @@ class Zab(Protocol):
             of its last zxid), in the order of `nodes`. If empty, all nodes are new. Default ().
         allow_impossible: Also accept histories that no run of Zab can produce. Zab's guarantees
             do not hold for them. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'fle_backward_round', 'fle_mixed_epochs'. Default ().
 
     Raises:
@@ -1012,7 +1012,7 @@ class KubernetesLease(Protocol):
             does not have to wait. Default False.
         stable_identity: Whether a restarted process keeps its identity, as it does if the
             identity is just the pod's name. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl',
             'own_lease_duration'. Default ().
 
@@ -1134,7 +1134,7 @@ class Paxos(Protocol):
         accept_quorum: Which nodes must accept a proposal for its value to be chosen. Every
             accept quorum must share a node with every prepare quorum, unless one of the two is
             marked 'unsafe'. Default 'majority'.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'promise_not_persisted', 'proposes_own_value', 'promise_reports_nothing'. Default
             ().
 
@@ -1349,7 +1349,7 @@ class RaftLog(Protocol):
             none. Default 0.
         accepted_versions: A node refuses the PreVote of a node with any other version. If
             empty, it accepts all versions. Default ().
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'double_vote',
+        mutations: Names of the bugs to inject; see docs/validation/museum.md. Of 'double_vote',
             'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader',
             'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check',
             'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted',

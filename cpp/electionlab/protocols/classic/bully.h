@@ -41,7 +41,7 @@ namespace electionlab {
 /// What pictures show of this protocol. It is defined in display.cpp.
 const Display& bully_display();
 
-/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
+/// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class BullyMutation : std::uint8_t {
     /// Bug: a node sends ELECTION to the lower nodes instead of the higher ones, and becomes leader
     /// when one of them answers OK.
@@ -85,7 +85,7 @@ struct BullyOptions {
                "is silent, it announces itself without sending ELECTION. A wrong suspicion then "
                "creates two leaders.");
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given);

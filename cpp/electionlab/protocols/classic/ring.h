@@ -36,7 +36,7 @@ namespace electionlab {
 /// What pictures show of this protocol. It is defined in display.cpp.
 const Display& ring_display();
 
-/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
+/// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class RingMutation : std::uint8_t {
     first_on_list_leads,   ///< bug: the initiator becomes leader instead of the highest node
     no_coordinator_round,  ///< bug: the result is not announced to the other nodes
@@ -72,7 +72,7 @@ struct RingOptions : RingOrder {
                "the other nodes have been skipped.");
         option("shuffle", self.shuffle, Shuffle::doc);
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given) {

@@ -41,7 +41,7 @@ enum class Learning : std::uint8_t {
     broadcast,  ///< Every acceptor tells all nodes which proposal it has accepted.
 };
 
-/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
+/// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class PaxosMutation : std::uint8_t {
     promise_not_persisted,    ///< bug: an acceptor forgets its promise in a crash
     proposes_own_value,       ///< bug: a proposer ignores the values accepted earlier
@@ -88,7 +88,7 @@ struct PaxosOptions {
                "must share a node with every prepare quorum, unless one of the two is marked "
                "'unsafe'.");
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;

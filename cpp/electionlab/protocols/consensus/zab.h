@@ -81,7 +81,7 @@ constexpr bool better(const ZabVote& a, const ZabVote& b) {
     return a.zxid != b.zxid ? a.zxid > b.zxid : a.leader > b.leader;
 }
 
-/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
+/// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class ZabMutation : std::uint8_t {
     /// Bug: a node becomes the leader by counting votes from an earlier election round.
     fle_backward_round,
@@ -146,7 +146,7 @@ struct ZabOptions {
                "Also accept histories that no run of Zab can produce. Zab's guarantees do not hold "
                "for them.");
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given);

@@ -38,7 +38,7 @@ namespace electionlab {
 /// What pictures show of this protocol. It is defined in display.cpp.
 const Display& kubernetes_lease_display();
 
-/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
+/// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class KubernetesMutation : std::uint8_t {
     no_stop_callback,       ///< bug: a leader keeps acting after its renew deadline
     wall_clock_lease,       ///< bug: a candidate trusts the holder's wall-clock timestamp
@@ -82,7 +82,7 @@ struct KubernetesOptions {
                "Whether a restarted process keeps its identity, as it does if the identity is just "
                "the pod's name.");
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given);

@@ -50,7 +50,7 @@ enum class WatchedZnode : std::uint8_t {
     leader,  ///< The leader's znode. A leader's death then wakes all members (the herd effect).
 };
 
-/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
+/// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class ZkRecipeMutation : std::uint8_t {
     /// Bug: a member mistakes a znode from its earlier session for its current znode.
     trusts_old_node,
@@ -87,7 +87,7 @@ struct ZkRecipeOptions {
             "How often a follower lists the znodes to find out who leads. With 0, it does so only "
             "when a watch fires. If not given, it follows the session timeout as tick_ms does.");
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     /// Throws `InvalidArgument` if an option is invalid. The error message names the option.
     void validate(NodeId nodes) const;

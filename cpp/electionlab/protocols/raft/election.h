@@ -115,7 +115,7 @@ struct RaftOptions {
                "not hold for them.");
         RaftExtensionOptions::describe(self.extensions, option);
         option("mutations", self.mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;

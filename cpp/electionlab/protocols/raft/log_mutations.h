@@ -1,5 +1,5 @@
 // The bugs that can be injected into Raft's replication, membership changes and snapshots. They
-// work like the election's bugs in mutations.h. docs/teaching/museum.md describes each one.
+// work like the election's bugs in mutations.h. docs/validation/museum.md describes each one.
 #pragma once
 
 #include <algorithm>

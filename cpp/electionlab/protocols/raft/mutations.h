@@ -1,4 +1,4 @@
-// The bugs that can be injected into Raft's election. docs/teaching/museum.md describes each one.
+// The bugs that can be injected into Raft's election. docs/validation/museum.md describes each one.
 //
 // Raft's code calls `Bug::name(...)` where the bug `name` takes effect. The call does nothing
 // unless the option `mutations` lists that bug. An inactive call returns `false` or `std::nullopt`

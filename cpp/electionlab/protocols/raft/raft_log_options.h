@@ -65,7 +65,7 @@ struct RaftLogOptions : RaftOptions {
                "A node refuses the PreVote of a node with any other version. If empty, it accepts "
                "all versions.");
         option("mutations", self.all_mutations,
-               "Names of the bugs to inject; see docs/teaching/museum.md.");
+               "Names of the bugs to inject; see docs/validation/museum.md.");
     }
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
