@@ -52,7 +52,7 @@ def show(
       electionlab show
       electionlab show bully
       electionlab show stories --html stories.html
-      electionlab show chained --seed 3 --plot chained.png
+      electionlab show handover --seed 3 --plot handover.png
       electionlab show double-vote --plot double_vote.png --save double_vote.jsonl
     """  # noqa: D301
     if name in STORIES or (name == "stories" and html is not None):

@@ -197,24 +197,6 @@ def test_spreading_leaders_spreads_the_load_and_the_impact_of_a_crash(seed: int)
 
 
 @SEEDS
-def test_a_minority_elects_in_bully_and_ring_and_never_in_raft(seed: int) -> None:
-    def of(label: str, what: str) -> float:
-        return fact("split_brain", label, what, seed)
-
-    for name in ("bully", "ring"):
-        assert of(name, "runs where minority elected") == RUNS
-        assert of(name, "two leaders, median (ms)") > 400
-    for name in ("raft", "raft, old leader in minority", "raft, the same with CheckQuorum"):
-        assert of(name, "runs where minority elected") == 0
-    assert of("raft", "two leaders, median (ms)") == 0
-    assert of("raft, old leader in minority", "two leaders, median (ms)") > 500
-    assert of("raft, the same with CheckQuorum", "two leaders, median (ms)") < 100
-    reported = result("split_brain", seed).clusters
-    for label in ("raft", "raft, old leader in minority"):
-        assert reported[label].violations == []  # two at a time, but one per term
-
-
-@SEEDS
 def test_pre_vote_keeps_a_rejoining_node_from_deposing_the_leader(seed: int) -> None:
     assert fact("rejoining_node", "plain", "highest term", seed) > 5
     assert fact("rejoining_node", "plain", "leader changes", seed) >= 1
@@ -247,65 +229,6 @@ def test_the_leader_keeps_changing_in_a_partial_network_unless_pre_vote_is_on(se
 
 
 @SEEDS
-def test_a_chain_topology_keeps_changing_leaders_unless_pre_vote_is_on(seed: int) -> None:
-    assert fact("chained", "plain", "leaderships, median", seed) > 20
-    # A leader is acknowledged nearly all the time, so only the changes show the problem.
-    assert fact("chained", "plain", "acknowledged, median (%)", seed) > 90
-    for label in ("PreVote", "PreVote, CheckQuorum"):
-        assert fact("chained", label, "leaderships, median", seed) == 1
-
-
-@SEEDS
-def test_pre_vote_and_check_quorum_do_not_help_if_the_connected_node_has_an_old_log(
-    seed: int,
-) -> None:
-    for label in ("old log", "old log, PreVote, CheckQuorum"):
-        assert fact("constrained", label, "acknowledged, median (%)", seed) < 5
-    equal = "equal logs, PreVote, CheckQuorum"
-    assert fact("constrained", equal, "acknowledged, median (%)", seed) > 90
-    assert fact("constrained", equal, "leads at the end", seed) == 1
-
-
-@SEEDS
-def test_a_resumed_leader_writes_unless_it_is_fenced(seed: int) -> None:
-    def of(label: str, what: str) -> float:
-        return fact("paused_leader", label, what, seed)
-
-    for label in ("raft, fencing: none", "lease, fencing: none", "bully, fencing: token"):
-        assert of(label, "stale writes") >= 1
-        assert of(label, "runs with a stale write") > RUNS / 5
-    for label in ("raft, fencing: token", "lease, fencing: token", "bully, fencing: takeover"):
-        assert of(label, "stale writes") == of(label, "runs with a stale write") == 0
-
-
-def test_drift_makes_leases_overlap_within_the_bound_of_the_formula() -> None:
-    for ppm in (1_000, 10_000, 50_000):
-        bound = fact("lease_drift", f"drift of {ppm} ppm", "bound by the formula (ms)")
-        rho = ppm / 1e6
-        assert bound == pytest.approx(2 * rho * 10_000 / (1 - rho**2), abs=1e-3)
-        both = fact("lease_drift", f"drift of {ppm} ppm", "two holders if ignored (ms)")
-        assert bound - 8 < both < bound  # minus 0.5 ms delays and a 5 ms retry
-        assert fact("lease_drift", f"drift of {ppm} ppm", "two holders if allowed for (ms)") == 0
-
-
-def test_watching_the_leader_wakes_all_nodes_but_watching_the_predecessor_wakes_one() -> None:
-    for nodes in (5, 9, 33):
-        assert fact("herd", f"{nodes} nodes watch the leader", "woken") == nodes - 1
-        assert fact("herd", f"{nodes} nodes watch the predecessor", "woken") == 1
-        requests = fact("herd", f"{nodes} nodes watch the leader", "requests")
-        assert requests == (nodes - 1) + (nodes - 2)  # all list, all but the leader watch
-        assert fact("herd", f"{nodes} nodes watch the predecessor", "requests") == 1
-
-
-@SEEDS
-def test_only_backoff_ends_duelling_proposers(seed: int) -> None:
-    assert fact("duelling_proposers", "no backoff", "runs decided", seed) == 0
-    assert fact("duelling_proposers", "no backoff", "ballots", seed) > 100
-    assert fact("duelling_proposers", "random backoff", "runs decided", seed) == RUNS
-    assert fact("duelling_proposers", "random backoff", "decided, median (ms)", seed) < 500
-
-
-@SEEDS
 @pytest.mark.parametrize(
     ("name", "label", "leaders"),
     [
@@ -313,12 +236,8 @@ def test_only_backoff_ends_duelling_proposers(seed: int) -> None:
         ("bottleneck", "spread_2", [2]),
         ("rejoining_node", "PreVote", [1]),
         ("prevote_deadlock", "PreVote", [4]),
-        ("chained", "plain", [2, 3]),
-        ("chained", "PreVote, CheckQuorum", [2]),
         ("quorum_loss", "PreVote", [3]),
         ("quorum_loss", "PreVote, CheckQuorum", [3, 1]),
-        ("constrained", "old log, PreVote, CheckQuorum", [3]),
-        ("constrained", "equal logs, PreVote, CheckQuorum", [3, 1]),
     ],
 )
 def test_the_nodes_lead_that_a_title_names(
@@ -332,22 +251,9 @@ def test_the_nodes_that_a_title_blames_cause_the_trouble(seed: int) -> None:
     for label in ("lock only", "breadcrumb", "unreachable, goes on"):
         assert leaders_of("yarn", label, seed)[:-1] == [1]
     assert leaders_of("bottleneck", "spread_1", seed)[:-1] == [1]
-    assert leaders_of("split_brain", "bully", seed) == [5, 2]
     assert result("prevote_deadlock", seed).clusters["PreVote"].node(2).leader == 4
     terms = timeline.epoch_changes(result("rejoining_node", seed).clusters["plain"].trace)
     assert {node for node, _, term in terms if term == 3} == {5}
-    for label, accepted in (("lease, fencing: none", True), ("lease, fencing: token", False)):
-        writes = timeline.stale_writes(result("paused_leader", seed).clusters[label].trace)
-        assert {(write.sender, write.accepted) for write in writes} == {(1, accepted)}
-
-
-def test_only_a_lost_disk_allows_two_leaders_in_one_term() -> None:
-    facts = result("lost_vote").facts
-    assert facts["disk lost"]["two leaders of one term"] == "yes"
-    assert facts["disk kept"]["two leaders of one term"] == "no"
-    assert fact("lost_vote", "disk lost", "runs with two leaders of one term") >= 1
-    assert fact("lost_vote", "disk kept", "runs with two leaders of one term") == 0
-    assert result("lost_vote").clusters["disk lost"].seed == facts["disk lost"]["example seed"]
 
 
 # --- a partition's leader -------------------------------------------------------------------------
@@ -391,11 +297,9 @@ def test_records_that_an_in_sync_replica_lacks_are_not_acknowledged() -> None:
 
 
 def test_every_case_has_a_kind_a_question_and_a_source() -> None:
-    kinds = [case.kind for case in el.classroom.cases.values()]
-    assert kinds.count("use") == 7
-    assert kinds.count("hard") == 12
     for name, case in el.classroom.cases.items():
         assert case.name == name
+        assert case.kind in ("use", "hard")
         assert case.question.endswith("?")
         assert min(len(case.story), len(case.title), len(case.source)) > 5
 
@@ -448,7 +352,7 @@ def test_a_plot_draws_every_panel_of_its_case(name: str) -> None:
 
 
 def test_a_plot_uses_the_given_axes_and_checks_their_number() -> None:
-    found = result("chained")
+    found = result("rejoining_node")
     figure, axes = plt.subplots(2)
     assert found.plot(ax=axes) == list(axes)
     with pytest.raises(ValueError, match="must be 2 axes"):
@@ -457,12 +361,12 @@ def test_a_plot_uses_the_given_axes_and_checks_their_number() -> None:
 
 
 def test_bad_case_arguments_are_refused() -> None:
-    with pytest.raises(ValueError, match=r"case='kafak': .*ust be one of database, .*lost_vote"):
+    with pytest.raises(ValueError, match=r"case='kafak': .*ust be one of database, .*quorum_loss"):
         el.classroom.cases["kafak"]
     with pytest.raises(ValueError, match="runs=0: must be"):
-        el.classroom.cases["herd"].run(runs=0)
+        el.classroom.cases["rejoining_node"].run(runs=0)
     with pytest.raises(ValueError, match="seed=-1: must be"):
-        el.classroom.cases["herd"].run(seed=-1)
+        el.classroom.cases["rejoining_node"].run(seed=-1)
     assert "kafak" not in el.classroom.cases
 
 
@@ -486,20 +390,22 @@ def test_the_command_lists_the_cases() -> None:
 
 def test_the_command_runs_a_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MPLBACKEND", "Agg")
-    picture = tmp_path / "herd.png"
-    text = call("herd", "--plot", str(picture)).output
-    assert "9 nodes watch the leader" in text
+    picture = tmp_path / "rejoining_node.png"
+    text = call("rejoining_node", "--plot", str(picture)).output
+    assert "highest term" in text
     assert picture.read_bytes().startswith(b"\x89PNG")
-    reported = json.loads(call("lost_vote", "--seed", "1", "--runs", str(RUNS), "--json").output)
-    assert (reported["case"], reported["seed"], reported["runs"]) == ("lost_vote", 1, RUNS)
-    assert reported["facts"] == result("lost_vote").facts
+    reported = json.loads(call("handover", "--seed", "1", "--runs", str(RUNS), "--json").output)
+    assert (reported["case"], reported["seed"], reported["runs"]) == ("handover", 1, RUNS)
+    assert reported["facts"] == result("handover").facts
 
 
 def test_the_command_refuses_bad_arguments() -> None:
-    assert "did you mean 'herd'" in call("herds", code=2).output
-    assert "--plot" in call("herd", "--plot", "herd.txt", code=2).output
-    assert "does not apply to a list" in call("cases", "--plot", "herd.png", code=2).output
-    assert "runs=0" in call("herd", "--runs", "0", code=2).output
+    assert "did you mean 'rejoining_node'" in call("rejoining_nodes", code=2).output
+    assert "--plot" in call("rejoining_node", "--plot", "rejoining_node.txt", code=2).output
+    assert (
+        "does not apply to a list" in call("cases", "--plot", "rejoining_node.png", code=2).output
+    )
+    assert "runs=0" in call("rejoining_node", "--runs", "0", code=2).output
 
 
 def test_the_docs_give_the_title_question_and_story_of_every_case() -> None:

@@ -327,7 +327,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("run a.scenario --json", "--json: does not apply to a scenario file"),
         ("list rafft", "protocol='rafft': did you mean 'raft'?"),
         ("show bully --seed 2", "--seed: does not apply to a story, which takes only --html"),
-        ("show herd --save a.jsonl", "--save: does not apply to a case"),
+        ("show handover --save a.jsonl", "--save: does not apply to a case"),
         ("show double-vote --runs 3", "--runs: does not apply to an exhibit"),
         ("show cases --html a.html", "--html: does not apply to a list"),
         ("sweep a.toml --resume", "--resume: needs the --out"),

@@ -50,7 +50,7 @@ HELD: dict[str, Callable[[], Any]] = {
     ],
     "presets": lambda: dict(el.presets),
     "cases": lambda: dict(el.classroom.cases),
-    "case result": lambda: el.classroom.cases["herd"].run(runs=1),
+    "case result": lambda: el.classroom.cases["handover"].run(runs=1),
     "sweep": lambda: el.sweep(el.Raft(3), trials=3),
     "sweep with a workload": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),

@@ -240,9 +240,12 @@ def test_a_space_time_diagram_has_axis_labels_a_caption_and_no_legend() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "verdict"), [("none", "accepted"), ("token", "refused")])
 def test_a_stale_write_is_the_only_coloured_arrow(name: str, verdict: str) -> None:
-    trace = (
-        el.classroom.cases["paused_leader"].run(runs=1).clusters[f"lease, fencing: {name}"].trace
-    )
+    resource = el.Resource(fencing=name, work_interval_ms=40, work_ms=40)
+    cluster = el.Cluster(el.Lease(3), seed=1, initial_leader=1, resource=resource)
+    cluster.run(until=262)  # in the middle of a job
+    cluster.pause("leader", resume_after_ms=600)
+    cluster.run(until=1000)
+    trace = cluster.trace
     ax = trace.plot(start_ms=750)
     sign = "stale" if verdict == "accepted" else "fenced"
     assert arrows(ax, "stale") == (verdict == "accepted")

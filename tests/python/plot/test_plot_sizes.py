@@ -63,7 +63,7 @@ DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
     "lines": lambda cluster, size: swept(3, 5).plot_lines("nodes", "agreed_ms", size=size),
     "sweep_ecdf": lambda cluster, size: swept(3, 5).plot_ecdf("agreed_ms", size=size),
     "museum": lambda cluster, size: el.museum.run("bully-asks-lower").plot(size=size),
-    "case": lambda cluster, size: el.classroom.cases["herd"].run(runs=1).plot(size=size),
+    "case": lambda cluster, size: el.classroom.cases["handover"].run(runs=1).plot(size=size),
     "detectors": lambda cluster, size: el.studies.plot_detector_curve(
         el.studies.detector_curve({"fixed": [100, 200]}, trials=3), size=size
     ),

@@ -7,8 +7,8 @@ from electionlab.classroom.case_studies.panels import Bars, Holders, Panel, Shar
 #: Every case by name.
 #:
 #: >>> import electionlab as el
-#: >>> el.classroom.cases["herd"].title
-#: 'The herd effect after a leader crashes'
+#: >>> el.classroom.cases["handover"].title
+#: 'A graceful handover compared with a crash'
 cases: Cases = Cases(
     {
         one.name: one

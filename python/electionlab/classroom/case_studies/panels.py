@@ -35,13 +35,11 @@ class Bars:
         title: The panel's title, which states its finding.
         quantity: What the numbers are, with the unit.
         values: The lengths of the bars, by series and label. All must have the same unit.
-        log: Whether the axis is logarithmic.
     """
 
     title: str
     quantity: str
     values: Mapping[str, Mapping[str, float]]
-    log: bool = False
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)

@@ -63,10 +63,7 @@ def _draw_panel(result: CaseResult, panel: Panel, ax: Axes) -> None:
         _draw_holders(panel, ax)
     elif isinstance(panel, Shares):
         values = {name: np.asarray(times, float) for name, times in panel.values.items()}
-        if all(np.isnan(times).all() for times in values.values()):
-            style.write(ax, 0.5, 0.5, "it happened in none of the runs", ha="center")
-        else:
-            plot_ecdf(values, ax=ax, quantity=panel.quantity)
+        plot_ecdf(values, ax=ax, quantity=panel.quantity)
     else:
         trace = result.clusters[panel.cluster].trace
         if panel.messages:
@@ -164,8 +161,6 @@ def _draw_bars(panel: Bars, ax: Axes) -> None:
     ax.invert_yaxis()
     ax.set_xlabel(panel.quantity, fontsize=style.FONT_SIZE + 1)
     ax.tick_params(axis="x", labelsize=style.FONT_SIZE)
-    if panel.log:
-        ax.set_xscale("log")
     ax.margins(x=0.08)
     for side in ("right", "top"):
         ax.spines[side].set_visible(False)
