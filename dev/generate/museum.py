@@ -9,7 +9,7 @@ from pathlib import Path
 from electionlab import museum
 from electionlab.museum import Exhibit
 
-#: The line in docs/validation/museum.md after which the site shows the exhibits.
+#: The line in docs/validation/museum.md after which the site shows each exhibit in full.
 MARKER = "<!-- The site's build replaces the rest of this page with the exhibits. -->"
 #: The size limit of a figure, because the page shows about seventy of them.
 MAX_BYTES = 60_000

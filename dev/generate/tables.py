@@ -71,6 +71,18 @@ def tasks() -> Rows:
         yield f'<a href="{page}">`{task.name}`</a>', escaped(task.title)
 
 
+def exhibits() -> Rows:
+    yield "exhibit", "what goes wrong", "source"
+    for name, exhibit in el.museum.EXHIBITS.items():
+        yield f"`{name}`", escaped(exhibit.title), exhibit.sources[0]
+
+
+def misconceptions() -> Rows:
+    yield "claim", "correction", "source"
+    for mistake in el.museum.TEXTBOOK.values():
+        yield mistake.claim, mistake.right, mistake.source
+
+
 def raft_rules() -> Rows:
     yield "rule", "meaning", "usual cause", "paper"
     for name, cause in CAUSES.items():
@@ -87,7 +99,16 @@ def raft_schedules() -> Rows:
 
 TABLES: dict[str, Callable[..., Rows]] = {
     table.__name__: table
-    for table in (options, presets, differences, tasks, raft_rules, raft_schedules)
+    for table in (
+        options,
+        presets,
+        differences,
+        tasks,
+        exhibits,
+        misconceptions,
+        raft_rules,
+        raft_schedules,
+    )
 }
 
 
