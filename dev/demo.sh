@@ -1,8 +1,34 @@
 #!/usr/bin/env bash
-# Installs electionlab into .venv, with everything that a fresh machine lacks, and runs the demo. The
-# demo writes its files to out/. Arguments go to the demo: dev/demo.sh --seed 3.
+# Takes a newcomer from a fresh clone to the demo. `usage` below has the details.
 users_folder=$PWD users_path=$PATH  # setup.sh changes both
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
+
+usage="usage: bash dev/demo.sh [--out DIR] [options of 'electionlab demo', such as --seed 3]
+
+First writes play.html, a page on which you can crash a leader. It is the same for every seed.
+Then installs electionlab into .venv, with everything that a fresh machine lacks, and runs
+'electionlab demo'. The files go to DIR, which by default is out/ in the clone."
+
+out=$root/out previous=
+for argument in "$@"; do
+    if [ "$previous" = --out ]; then argument=--out=$argument; fi
+    case $argument in
+    -h | --help) echo "$usage" && exit ;;
+    --out=*) out=${argument#--out=} ;;
+    esac
+    previous=$argument
+done
+[ "$previous" != --out ] || fail "--out needs the name of a folder"
+
+# write_page PYTHON
+write_page() (cd "$users_folder" && "$1" -I -S -B "$root/dev/demo_page.py" "$out")
+
+if [ -n "$(find_python)" ]; then
+    write_page "$(find_python)"
+elif ! write_page python3 2>/dev/null; then  # a Mac's own Python 3.9 is enough for the page
+    setup_system
+    write_page "$venv/bin/python"
+fi
 
 setup_build
 setup_package

@@ -8,7 +8,7 @@ const globals = require("globals");
 module.exports = [
     js.configs.recommended,
     {
-        // page.py defines TERM_COLOURS from the palette of the plots.
+        // bundle.py defines TERM_COLOURS from the palette of the plots.
         languageOptions: { globals: { ...globals.browser, TERM_COLOURS: "readonly" } },
         plugins: { import: importPlugin },
         rules: {

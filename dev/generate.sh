@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Writes the committed files that are made from the code.
 #
-#   dev/generate.sh        the type stubs, the C++ setters, the scenarios and the tables in docs/
+#   dev/generate.sh        the type stubs, the C++ setters, the scenarios, the tables in docs/
+#                          and the run on the first page of dev/demo.sh
 #   dev/generate.sh wasm   the WebAssembly engine of the saved pages
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 
@@ -12,6 +13,7 @@ case ${1:-} in
     python dev/generate/cpp_protocols.py
     python dev/generate/scenarios.py --rewrite
     python dev/generate/tables.py
+    python dev/generate/demo_run.py
     ;;
 wasm)
     setup_emscripten

@@ -302,9 +302,9 @@ def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
     assert result.returncode == 0, result.stderr
     assert (tmp_path / "out/election.html").exists()
     assert python("out/first.py").returncode == 0
-    steps = re.findall(r"electionlab ((?:show|course|test-raft) .*)", result.stdout)
+    steps = re.findall(r"electionlab ((?:course|test-raft) .*)", result.stdout)
     # The example of `test-raft` is a Raft with a bug, so its exit code is 1.
-    for step, code in zip(steps, (0, 0, 1), strict=True):
+    for step, code in zip(steps, (0, 1), strict=True):
         done = python("-m", "electionlab", *step.split())
         assert done.returncode == code, (step, done.stderr)
         assert "Traceback" not in done.stderr, step

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 import re
+import runpy
 import shutil
 import subprocess
+import sys
 from collections import Counter
 from pathlib import Path, PurePosixPath
 
@@ -58,6 +60,46 @@ def test_a_fresh_mac_is_told_how_to_get_a_compiler_and_python(mac: Machine, scri
         "  brew install python",
         "",
     ]
+
+
+@pytest.mark.parametrize(
+    ("options", "folder"),
+    [("", "my checkout/out"), ("--seed 3 --out 'a b'", "a b"), ("--out=a/b", "a/b")],
+)
+def test_the_demo_names_its_page_before_it_needs_a_compiler(
+    mac: Machine, options: str, folder: str
+) -> None:
+    (mac.checkout / "python").symlink_to(ROOT / "python")
+    mac.stand_in("python3", f'exec "{sys.executable}" "$@"')
+    mac.stand_in("python", "", "my checkout/.venv/bin")  # saves the time to make an environment
+    result = mac.bash("-c", f'cd ..; "$BASH" "my checkout/dev/demo.sh" {options}')
+    page = (mac.home / folder / "play.html").resolve()
+    assert page.is_file()
+    assert page.as_uri() in result.stdout
+    assert "xcode-select" in result.stderr
+
+
+def test_without_python_the_demo_writes_its_page_once_python_is_installed(mac: Machine) -> None:
+    (mac.checkout / "python").symlink_to(ROOT / "python")
+    mac.stand_in("python", f'exec "{sys.executable}" "$@"', "installed/bin")
+    with (mac.checkout / "dev/setup.sh").open("a", encoding="utf-8") as setup:
+        setup.write("setup_system() { venv=$HOME/installed; }\nsetup_build() { exit; }\n")
+    assert mac.bash("dev/demo.sh").stderr == ""
+    assert (mac.checkout / "out/play.html").is_file()
+
+
+@pytest.mark.parametrize(("option", "code"), [("--help", 0), ("--out", 1)])
+def test_the_demo_explains_its_options_without_installing(
+    mac: Machine, option: str, code: int
+) -> None:
+    result = mac.bash("dev/demo.sh", option)
+    assert result.returncode == code
+    assert "--out" in result.stdout + result.stderr
+
+
+def test_the_recorded_run_of_the_demo_is_fresh() -> None:
+    generator = runpy.run_path(str(ROOT / "dev/generate/demo_run.py"))
+    assert generator["is_fresh"](), "run bash dev/generate.sh"
 
 
 def test_homebrew_and_chrome_are_found_on_a_mac(mac: Machine) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 import electionlab as el
 from electionlab import _core
 from electionlab.debugger import Session
-from electionlab.debugger.page import module_body
+from electionlab.debugger.bundle import module_body
 from tests.python.protocols.golden import GOLDEN, golden_clusters
 
 #: Defines `replies(bytes, json)`. It opens each run in a module, and sends it the run's requests.

@@ -186,8 +186,7 @@ def next_steps(out: Path) -> dict[str, str]:
     lab = _program_command("electionlab") or f"{python} -m electionlab"
     return {
         "script it": f"{python} {_shell_path(out / 'first.py')}",
-        "teach it": f"{lab} show stories --html {_shell_path(out / 'stories.html')}",
-        "notebooks": f"{lab} course {_shell_path(out / 'notebooks')}",
+        "teach it": f"{lab} course {_shell_path(out / 'course')}",
         "your own Raft": f"{lab} test-raft --example",
     }
 

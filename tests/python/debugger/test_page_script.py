@@ -4,17 +4,17 @@ from pathlib import Path
 
 import pytest
 
-from electionlab.debugger import page
+from electionlab.debugger import bundle
 
 
 def test_every_module_is_joined() -> None:
-    files = sorted(path.stem for path in page.FOLDER.glob("*.js"))
-    assert files == sorted([*page.SCRIPTS, *page.DATA_SCRIPTS])
+    files = sorted(path.stem for path in bundle.FOLDER.glob("*.js"))
+    assert files == sorted([*bundle.SCRIPTS, *bundle.DATA_SCRIPTS])
 
 
 @pytest.mark.parametrize("with_data", [False, True])
 def test_the_script_imports_nothing_and_exports_only_the_widget(with_data: bool) -> None:
-    lines = page.script(with_data=with_data).splitlines()
+    lines = bundle.script(with_data=with_data).splitlines()
     left = [line for line in lines if line.startswith(("import ", "export "))]
     assert left == (["export default { render };"] if with_data else [])
 
@@ -35,7 +35,7 @@ def test_the_script_imports_nothing_and_exports_only_the_widget(with_data: bool)
 def test_a_statement_that_cannot_be_joined_is_refused(
     statement: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(page, "FOLDER", tmp_path)
+    monkeypatch.setattr(bundle, "FOLDER", tmp_path)
     (tmp_path / "new.js").write_text(statement, encoding="utf-8")
     with pytest.raises(AssertionError, match=r"new\.js"):
-        page.module_body("new", ["elements", "new"])
+        bundle.module_body("new", ["elements", "new"])

@@ -1,4 +1,4 @@
-// A saved page: the runs and the engine that are embedded in it. page.py writes the file.
+// A saved page: the runs and the engine that are embedded in it. bundle.py writes the file.
 
 import { Address, keepAddress } from "./address.js";
 import { make, pendingIn } from "./elements.js";
@@ -80,7 +80,7 @@ export class SavedPage {
     async withRun(title, data) {
         const copy = this.html.cloneNode(true);
         for (const old of copy.querySelectorAll("[data-title], [data-block]")) old.remove();
-        const code = copy.querySelector("script[type=module]"); // see `script` in page.py
+        const code = copy.querySelector("script[type=module]"); // see `script` in bundle.py
         code.text = code.text.replace(/\n\/\* data \*\/[^]*(?=\nstartPage)/, "");
         const root = copy.querySelector("#debugger");
         root.removeAttribute("data-home");
