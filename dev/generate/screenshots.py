@@ -10,7 +10,7 @@ The screenshots go to build/debugger. Each one shows a failover, after one click
 leader and another has dropped a message. With --docs, it writes those in docs/images instead.
 With --jupyterlite, it writes docs/images/jupyterlite.png from the site that dev/site.sh has built.
 With --notebooks, it runs the widgets of the notebooks in JupyterLab, and stores a still picture of
-each in its notebook.
+each in its notebook, taken at its telling moment.
 With --thumbnails, it writes docs/images/thumbnails, with one picture of each story and article.
 """
 
@@ -31,9 +31,8 @@ from PIL import Image, ImageChops, ImageOps
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import articles  # noqa: E402
-
 import electionlab as el  # noqa: E402
+from electionlab.classroom import articles, pages  # noqa: E402
 from electionlab.debugger import Session  # noqa: E402
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook  # noqa: E402
 from tests.browser.pages import SCREENSHOTS, Watched, chromium  # noqa: E402
@@ -120,6 +119,26 @@ def write_docs(browser: Any) -> None:
         small_png.write(page.screenshot(), DOCS / "debugger_branches.png")
 
 
+def write_readme(browser: Any) -> None:
+    """The README's picture of the live page: the election after a leader's crash."""
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster.run_until_leader(agreed=True)
+    cluster.run_for(140)
+    cluster.crash("leader")
+    cluster.run_until_new_leader()
+    moment_ms = cluster.now - 0.5  # the deciding vote is in flight
+    cluster.run_for(60)
+    view = {"width": 1100, "height": 620}
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Watched(browser, viewport=view, color_scheme="light", device_scale_factor=1.5) as watched,
+    ):
+        cluster.trace.to_html(path := Path(folder, "raft.html"))
+        watched.page.goto(f"{path.as_uri()}#1@{moment_ms}")
+        watched.page.wait_for_selector(".el-caption:not(:empty)")
+        small_png.write(watched.page.screenshot(animations="disabled"), DOCS / "live_page.png")
+
+
 def write_logs(browser: Any) -> None:
     """The screenshot of replicated logs in docs/guides/debugger.md."""
     cluster = el.Cluster(el.RaftLog(nodes=5, voters=[1, 2, 3]), seed=1, initial_leader=1)
@@ -178,8 +197,8 @@ def write_articles(browser: Any) -> None:
         Watched(browser, viewport=view, color_scheme="light", device_scale_factor=2) as watched,
     ):
         page = watched.page
-        for name, (key, value) in zip(articles.NAMES, shown.items(), strict=True):
-            page.goto(articles.write(name, Path(folder)).as_uri())
+        for name, (key, value) in zip(pages.ARTICLES, shown.items(), strict=True):
+            page.goto(pages.write_article(name, Path(folder)).as_uri())
             position = articles.FIGURES[key].values.index(value)
             page.fill(f"#{key} .el-control input", str(position))
             page.wait_for_selector(f"#{key}[aria-busy=false]")
@@ -201,8 +220,36 @@ def write_jupyterlite(browser: Any) -> None:
         small_png.write(page.screenshot(), DOCS / "jupyterlite.png")
 
 
+def go_to_telling_moment(widget: Any) -> None:
+    """Brings a widget to the moment that its still shows.
+
+    A run that opens at its start goes to its last sentence, which is the end of a story or of the
+    first election. In the full view, it goes to its first leader. Any other run stays where the
+    cell has left it. A playground also fills its histogram.
+    """
+    widget.locator("[data-node][transform]").first.wait_for(state="attached")
+    if widget.locator(".el-run-many:not(.el-save)").count():
+        widget.locator(".el-run-many").click()
+        widget.locator(".el-histogram[aria-busy=false]").wait_for()
+    if widget.locator(".el-scene .el-clock").all_inner_texts() == ["0 ms"]:
+        for _ in range(20):  # a run in which nobody wins has no last sentence
+            widget.locator(".el-skip").click()
+            if widget.locator(".el-main.el-ready").count():
+                break
+    elif widget.locator(".el-time", has_text="event 0 of").count():
+        widget.locator(".el-full").press("n")
+        widget.locator(".el-time", has_not_text="event 0 of").wait_for()
+    if widget.locator(".el-clock").all_inner_texts() == ["0 ms"]:
+        raise ValueError("the widget's run ends at 0 ms, so it has no moment to show")
+    widget.page.mouse.move(0, 0)
+
+
 def write_stills(browser: Any, prefixes: list[str]) -> None:
     """Stores a screenshot of each widget, for readers who preview a notebook without running it."""
+    names = [path.name for path in notebooks.found()]
+    for prefix in prefixes:
+        if not any(name.startswith(prefix) for name in names):
+            raise SystemExit(f"--notebooks {prefix}: must be the start of one of {names}")
     options = {"device_scale_factor": 1.5, "reduced_motion": "reduce"}
     with (
         tempfile.TemporaryDirectory() as folder,
@@ -223,8 +270,8 @@ def write_stills(browser: Any, prefixes: list[str]) -> None:
             for cell in cells:
                 lite.printed(lite.run_cell(page, 0, cell.source))
                 if notebooks.has_tag(cell, "widget"):
-                    widget = page.locator(".jp-OutputArea-output").last
-                    widget.locator("[data-node]").first.wait_for()
+                    widget = page.locator(".jp-OutputArea-output:has(.el-frame)").last
+                    go_to_telling_moment(widget)
                     page.wait_for_timeout(1000)  # for the fonts and the first transition
                     width_px = round(widget.bounding_box()["width"])
                     notebooks.set_still(cell, widget.screenshot(), width_px)
@@ -235,7 +282,7 @@ def write_stills(browser: Any, prefixes: list[str]) -> None:
 #: The sentence of each story that its thumbnail shows, and how many ms after its start.
 MOMENTS = {
     "bully": (4, 3), "ring": (5, 4), "raft": (3, 6), "split_vote": (4, 9),
-    "partition": (5, 0), "paxos": (4, 2), "zookeeper": (3, 3), "lease": (6, 4),
+    "partition": (6, 0), "paxos": (4, 2), "zookeeper": (3, 3), "lease": (6, 4),
 }  # fmt: skip
 
 
@@ -286,6 +333,7 @@ def main() -> int:
             return 0
         if chosen.docs:
             write_docs(browser)
+            write_readme(browser)
             write_logs(browser)
             write_playground(browser)
             return 0

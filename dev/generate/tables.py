@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import electionlab as el
+from electionlab.classroom import pages
 from electionlab.tools.test_raft.run import SCHEDULES
 from electionlab.tools.test_raft.statements import CAUSES, STATEMENTS
 
@@ -67,8 +68,15 @@ def differences() -> Rows:
 def tasks() -> Rows:
     yield "task", "what the student must do"
     for task in el.classroom.tasks.values():
-        page = f"../../runs/homework.html#task={task.name}"
-        yield f'<a href="{page}">`{task.name}`</a>', escaped(task.title)
+        yield f"`{task.name}`", escaped(task.title)
+
+
+def stories() -> Rows:
+    yield "story", "idea", "picture"
+    for number, (name, tell) in enumerate(el.classroom.stories.STORIES.items(), 1):
+        alt, idea = pages.STORY_CARDS[name]
+        picture = f'<img src="../images/thumbnails/{name}.png" width="200" alt="{alt}">'
+        yield f"**{number}. {tell().title}**", idea, picture
 
 
 def exhibits() -> Rows:
@@ -104,6 +112,7 @@ TABLES: dict[str, Callable[..., Rows]] = {
         presets,
         differences,
         tasks,
+        stories,
         exhibits,
         misconceptions,
         raft_rules,

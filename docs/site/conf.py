@@ -1,13 +1,15 @@
 """The documentation as a site: ``python dev/generate/site.py`` builds it into build/site.
 
 docs/internals/architecture.md explains why the generator is Sphinx with MyST. It reads the docs and
-the notebooks in place, so the same links work in a checkout and on the site.
+the notebooks in place, so the same links work in a checkout and on the site. The first page and
+the folder course/ come from the code of ``electionlab course``.
 """
 
 from __future__ import annotations
 
 import functools
 import operator
+import posixpath
 import re
 import sys
 from collections.abc import Iterator, Mapping
@@ -19,14 +21,12 @@ from sphinx import addnodes
 from sphinx.pycode import ModuleAnalyzer
 
 import electionlab as el
-from electionlab.classroom.course import student_copy
+from electionlab.classroom import course, pages
 from electionlab.debugger import write_runs
-from electionlab.debugger.page import style
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "dev/generate"))
 
-import articles  # noqa: E402
 import museum  # noqa: E402
 import tables  # noqa: E402
 
@@ -37,13 +37,12 @@ release = version = el.__version__
 
 extensions = ["myst_nb", "sphinx.ext.autodoc", "sphinx.ext.autosummary", "sphinx.ext.napoleon"]
 root_doc = "docs/index"
-include_patterns = ["docs/**", "notebooks/*.ipynb"]
-exclude_patterns = ["build", ".*", "cpp", "tests", "python", "bench", "docs/site/articles"]
+include_patterns = ["docs/**", "notebooks/*.ipynb", "notebooks/README.md"]
+exclude_patterns = ["build", ".*", "cpp", "tests", "python", "bench"]
 html_theme = "furo"
 html_title = "electionlab"
-html_static_path = ["static"]
+html_static_path = ["static", "../images/thumbnails/script.png", "../images/thumbnails/sweep.png"]
 html_css_files = ["site.css"]
-html_extra_path = ["root"]
 html_copy_source = False
 html_show_sphinx = False
 templates_path = ["templates"]
@@ -59,26 +58,20 @@ COLOURS = {
 }
 
 
-def theme(selector: str) -> dict[str, str]:
-    """The theme's variables, from a rule of the live pages, so that both have the same look."""
-    rule = style().partition(f"\n{selector} {{")[2].partition("}")[0]
-    values = dict(re.findall(r"--el-([\w-]+): (#\w+)", rule))
+def theme(*, dark: bool) -> dict[str, str]:
+    """The theme's variables, with the colours of the live pages."""
+    values = pages.colours(dark=dark)
     return {f"color-{name}": values[own] for own, names in COLOURS.items() for name in names}
 
 
-# The last variables let site.css put a picture with a light background on either paper.
 html_theme_options = {
-    "light_css_variables": theme(".el-frame") | {"picture-blend": "darken"},
-    "dark_css_variables": theme(".el-frame.el-dark")
-    | {
-        "picture-blend": "screen",
-        "picture-filter": "brightness(1.035) invert(1) hue-rotate(180deg)",
-    },
+    "light_css_variables": theme(dark=False),
+    "dark_css_variables": theme(dark=True),
 }
 
 nb_execution_mode = "off"  # the tests run the notebooks; the site shows what they printed
 nb_merge_streams = True
-myst_enable_extensions = ["colon_fence", "attrs_inline", "attrs_block"]
+myst_enable_extensions = ["attrs_block"]  # only for the classes that this file adds
 myst_heading_anchors = 4
 myst_links_external_new_tab = False
 suppress_warnings = ["mystnb.unknown_mime_type"]  # widgets need a kernel
@@ -116,19 +109,6 @@ def add_runs(app: Any) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     runs = {name: run_of(name).trace for name in el.protocols.PROTOCOLS}
     write_runs(folder / "protocols.html", "A live election", runs)
-    el.classroom.stories.write_stories(folder / "stories.html")
-    el.classroom.write_playground(folder / "playground.html")
-    el.classroom.write_homework(folder / "homework.html")
-    for name in articles.NAMES:
-        articles.write(name, folder)
-
-
-def link_runs_home(app: Any, _error: Exception | None) -> None:
-    """Tells each live page where the site's first page is."""
-    for path in Path(app.outdir).glob("runs/*.html"):
-        root, page = '<div id="debugger"', path.read_text(encoding="utf-8")
-        page = page.replace(root, '<div data-home="../docs/index.html" id="debugger"', 1)
-        path.write_text(page, encoding="utf-8")
 
 
 def comment_on(name: str, thing: object) -> list[str]:
@@ -143,15 +123,11 @@ def comment_on(name: str, thing: object) -> list[str]:
 
 
 def prepare(app: Any, page: str, source: list[str]) -> None:
-    """Turns the names in an ``{api}`` block into their descriptions, and anchors into targets.
-
-    ``{api} actions`` lists names of that submodule.
-    """
+    """Turns a paragraph of the API's names into their descriptions, and anchors into targets."""
 
     def entries(names: re.Match[str]) -> str:
         found = []
-        for word in names[2].split():
-            name = f"{names[1]}.{word}" if names[1] else word
+        for name in re.findall(r"`el\.(.*?)`", names[0]):
             thing = operator.attrgetter(name)(el)
             if isinstance(thing, type):
                 options = ":members:\n   :inherited-members: object, Exception, tuple, dict"
@@ -165,7 +141,8 @@ def prepare(app: Any, page: str, source: list[str]) -> None:
 
     source[0] = re.sub(r'<a id="([\w-]+)"></a>', r"(\1)=", source[0])  # as MyST writes it
     source[0] = tables.MARKER.sub("{.catalog}", source[0])  # a class for site.css
-    source[0] = re.sub(r"```\{api\} ?(\w*)\n(.*?)```", entries, source[0], flags=re.S)
+    if page == "docs/reference/api":
+        source[0] = re.sub(r"(?m)(?<=\n\n)(`el\.[\w.]+`,\s)*`el\.[\w.]+`$", entries, source[0])
 
 
 #: The story that opens a protocol's page.
@@ -181,12 +158,12 @@ def show_run(app: Any, page: str, source: list[str]) -> None:
     if folder != "docs/protocols" or name not in el.protocols.PROTOCOLS:
         return
     title, idea, rest = source[0].split("\n\n", 2)
-    frame = '<iframe class="run" src="../../runs/{}" title="A live election"></iframe>'.format
+    frame = '<iframe class="run" src="../../{}" title="A live election"></iframe>'.format
     if name in STORY_OF:
         number = list(el.classroom.stories.STORIES).index(STORY_OF[name]) + 1
-        opening = [frame(f"stories.html#{number}"), idea]
+        opening = [frame(f"course/students/stories.html#only={number}"), idea]
     else:
-        opening = [f"{{.idea}}\n{idea}", frame(f"protocols.html#run={name}")]
+        opening = [f"{{.idea}}\n{idea}", frame(f"runs/protocols.html#run={name}")]
     source[0] = "\n\n".join([title, *opening, rest])
 
 
@@ -195,34 +172,32 @@ def show_run(app: Any, page: str, source: list[str]) -> None:
 
 def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
     """Replaces the output of a notebook's debugger or playground with a live page."""
-    runs = Path(app.outdir) / "runs"
-    addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "protocols.html#run=raft"}
+    out = Path(app.outdir)
+    addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "runs/protocols.html#run=raft"}
     for number, name in enumerate(el.classroom.stories.STORIES, 1):
-        addresses[f"el.classroom.stories.{name}().debug()"] = f"stories.html#{number}"
+        addresses[f"el.classroom.stories.{name}().debug()"] = (
+            f"course/students/stories.html#only={number}"
+        )
     for cell in list(tree.findall(nodes.container)):
         if cell.get("nb_element") == "cell_code":
             last_line = cell[0].astext().strip().rpartition("\n")[2]
             address, kind = addresses.get(last_line), "run"
             if last_line.startswith("el.playground("):
-                address, kind = f"{page.rpartition('/')[2]}.html", "run playground"
-                write = functools.partial(el.classroom.write_playground, runs / address)
+                address, kind = f"runs/{page.rpartition('/')[2]}.html", "run playground"
+                write = functools.partial(el.classroom.write_playground, out / address)
                 eval(last_line.replace("el.playground", "write", 1), {"el": el, "write": write})
             if address:
-                source = f"../runs/{address}"
+                source = f"../{address}"
                 frame = f'<iframe class="{kind}" src="{source}" title="A live run"></iframe>'
                 cell[1:] = [nodes.raw("", frame, format="html")]
 
 
 def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
     """Offers a notebook for download, and links the cells that need Python to where they run."""
-    if not page.startswith("notebooks/"):
+    if not (ROOT / f"{page}.ipynb").exists():
         return
-    file = Path(f"{page}.ipynb")
-    copy = Path(app.outdir) / file
-    copy.parent.mkdir(parents=True, exist_ok=True)
-    copy.write_text(student_copy(ROOT / file), encoding="utf-8")
     lite = f'<a href="../lite/lab/index.html?path={page}.ipynb">'
-    download = f'<a href="{file.name}" download>'
+    download = f'<a href="../course/students/{page}.ipynb" download>'
 
     def paragraph(html: str) -> nodes.raw:
         return nodes.raw("", f"<p>{html}</p>", format="html")
@@ -303,7 +278,68 @@ def source_pages(app: Any) -> Iterator[tuple[str, dict[str, str], str]]:
         yield shown, {"title": title, "body": f"<h1>{title}</h1>{code}"}, "page.html"
 
 
+# --- the course kit -------------------------------------------------------------------------------
+
+#: The texts that the site shows as the kit does, with their paths in the site. Sphinx still reads
+#: them, for its menu, its search and its check of the links.
+REDIRECTS = {root_doc: "index.html"} | {
+    f"docs/{source.removesuffix('.md')}": f"course/{address}"
+    for source, address in pages.ADDRESSES.items()
+    if source.startswith("teaching/")
+}
+
+
+def add_kit(app: Any) -> None:
+    """Writes the kit and the first page."""
+    out = Path(app.outdir)
+    course.write_kit(out / "course", home="../index.html")
+    first = pages.first_page(ROOT / "docs/site/first_page.html", "course/students/")
+    (out / "index.html").write_text(first, encoding="utf-8")
+
+
+def link_live_pages(app: Any, page: str, source: list[str]) -> None:
+    """Makes a link whose title is an address in the kit lead there."""
+    if page.startswith("docs/"):
+        link = rf'<a href="{"../" * page.count("/")}course/\2">\1</a>'
+        source[0] = re.sub(r'\[([^\[\]]+)\]\(\S+ "(\S+)"\)', link, source[0])
+
+
+def redirect(app: Any, page: str, template: str, context: dict[str, Any], tree: Any) -> str | None:
+    """Sends the reader of a page in `REDIRECTS` on."""
+    if page not in REDIRECTS:
+        return None
+    context["target"] = "../" * page.count("/") + REDIRECTS[page]
+    return "redirect.html"
+
+
 # --- the menu, and accessibility ------------------------------------------------------------------
+
+MENU_ENTRY = re.compile(r'^( *)- \[(.*)\]\((\S+)\.md(?: "(\S+)")?\)$', re.M)
+#: The pages below which the menu lists the numbered files of their folder.
+NUMBERED = ("notebooks/README", "docs/teaching/solutions/index")
+
+
+def add_menu(app: Any, page: str, source: list[str]) -> None:
+    """Appends a page's part of the menu, which the nested lists of docs/index.md describe."""
+
+    def append(entries: list[str], option: str = "") -> None:
+        if entries:
+            source[0] += "\n".join(["\n```{toctree}", ":hidden:", option, "", *entries, "```\n"])
+
+    contents = Path(app.srcdir, f"{root_doc}.md")
+    app.env.note_dependency(str(contents))
+    if page in NUMBERED:
+        append(["[0-9]*"], ":glob:")
+    for section in contents.read_text(encoding="utf-8").split("\n## ")[1:]:
+        entries, above = [], None
+        for indent, title, path, live in MENU_ENTRY.findall(section):
+            name = posixpath.normpath(f"docs/{path}")
+            target = f"site://course/{live}" if live else f"/{name}"
+            if not indent:
+                above = name
+            if page == (above if indent else root_doc):
+                entries.append(target if indent else f"{title} <{target}>")
+        append(entries, f":caption: {section.splitlines()[0]}" if page == root_doc else "")
 
 
 def link_menu(app: Any, page: str, template: str, context: dict[str, Any], tree: Any) -> None:
@@ -324,11 +360,6 @@ def make_accessible(app: Any, page: str, template: str, context: dict[str, Any],
         context["body"] = re.sub(scrolls, r'\g<0> tabindex="0"', context["body"])
 
 
-def choose_template(app: Any, page: str, *_: Any) -> str | None:
-    """Gives the first page its own layout."""
-    return "first.html" if page == root_doc else None
-
-
 def setup(app: Any) -> None:
     """Called by Sphinx."""
     # The figures take most of the build's time. To draw only some: -D museum_figures=NAME,NAME
@@ -336,15 +367,17 @@ def setup(app: Any) -> None:
     # dev/site.sh sets this, because only then does the site have a JupyterLite to link to.
     app.add_config_value("jupyterlite", False, "html")
     app.connect("builder-inited", add_runs)
+    app.connect("builder-inited", add_kit)
     app.connect("source-read", show_run)
     app.connect("source-read", show_exhibits)
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
+    app.connect("source-read", link_live_pages)
+    app.connect("source-read", add_menu)
     app.connect("doctree-resolved", show_debuggers)
     app.connect("doctree-resolved", explain_notebook)
     app.connect("doctree-resolved", link_sources)
     app.connect("html-page-context", link_menu, priority=600)  # after the theme has made the menu
     app.connect("html-page-context", make_accessible, priority=600)
-    app.connect("html-page-context", choose_template)
+    app.connect("html-page-context", redirect)
     app.connect("html-collect-pages", source_pages)
-    app.connect("build-finished", link_runs_home)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -11,13 +10,10 @@ import pytest
 from playwright.sync_api import Locator, expect
 
 import electionlab as el
+from electionlab.classroom import articles, pages
 from tests.browser.axe import serious_findings
 from tests.browser.pages import Watched
 from tests.support import ROOT
-
-sys.path.append(str(ROOT / "dev/generate"))
-
-import articles
 
 PHONE = {"width": 390, "height": 844}
 #: What a figure says at both ends of its control.
@@ -58,11 +54,11 @@ def move(figure: Locator, position: int) -> None:
         inputs.fill(str(position))
 
 
-@pytest.mark.parametrize("name", articles.NAMES)
+@pytest.mark.parametrize("name", pages.ARTICLES)
 def test_every_figure_follows_its_control(name: str, browser: Any, tmp_path: Path) -> None:
     with Watched(browser, viewport=PHONE) as watched:
         page = watched.page
-        page.goto(articles.write(name, tmp_path).as_uri())
+        page.goto(pages.write_article(name, tmp_path).as_uri())
         page.wait_for_selector(".el-control")
         figures = page.locator("figure").all()
         assert 4 <= len(figures) <= 6
@@ -98,7 +94,7 @@ def test_a_bar_and_the_links_open_the_playground(browser: Any, tmp_path: Path) -
     el.classroom.write_playground(tmp_path / "playground.html")
     with Watched(browser, viewport=PHONE, reduced_motion="reduce") as watched:
         page = watched.page
-        page.goto(articles.write("why_random_timeouts", tmp_path).as_uri())
+        page.goto(pages.write_article("why_random_timeouts", tmp_path).as_uri())
         figure = page.locator("#delay")
         figure.scroll_into_view_if_needed()
         move(figure, 1)
@@ -110,8 +106,8 @@ def test_a_bar_and_the_links_open_the_playground(browser: Any, tmp_path: Path) -
         expect(opened.value.locator("h2")).to_contain_text(f"a downtime of {downtime}")
         opened.value.close()
 
-        for path in sorted(articles.TEXTS.iterdir()):
-            (link,) = re.findall(r"\((playground.html#.*?)\)", path.read_text(encoding="utf-8"))
+        for path in sorted(ROOT.glob("docs/teaching/articles/*.md")):
+            (link,) = re.findall(r'(playground.html#.*?)"', path.read_text(encoding="utf-8"))
             page.goto("about:blank")
             page.goto(f"{tmp_path.as_uri()}/{link}")
             page.wait_for_selector(".el-caption:not(:empty)")

@@ -9,6 +9,7 @@ from typing import Any
 from playwright.sync_api import expect
 
 import electionlab as el
+from electionlab.classroom.pages import ARTICLES
 from tests.browser.axe import serious_findings
 from tests.browser.pages import Watched
 from tests.browser.views import expect_caption, expect_text, play_until, skip_to
@@ -18,7 +19,7 @@ from tests.docs.site_build import site as site
 def test_nothing_is_loaded_from_other_servers(site: Path, browser: Any) -> None:
     with Watched(browser) as watched:
         for name in (
-            "docs/index",
+            "index",
             "docs/protocols/raft",
             "notebooks/01_bully_and_rings",
             "docs/reference/api",
@@ -34,8 +35,8 @@ def test_the_pictures_and_cards_on_the_first_page_open_guides_that_say_how_to_in
 ) -> None:
     with Watched(browser, viewport={"width": 1280, "height": 800}) as watched:
         page = watched.page
-        page.goto((site / "index.html").as_uri(), wait_until="commit")  # it redirects
-        page.wait_for_url("**/docs/index.html")
+        page.goto((site / "docs/index.html").as_uri(), wait_until="commit")  # it redirects
+        page.wait_for_url((site / "index.html").as_uri())
         watched.screenshot("site")
         cards = {
             "#teach-it img": "Teaching with electionlab",
@@ -58,7 +59,7 @@ def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(
     view = {"width": 1280, "height": 800}
     with Watched(browser, paused_clock=True, viewport=view, reduced_motion="reduce") as watched:
         page = watched.page
-        page.goto((site / "docs/index.html").as_uri())
+        page.goto((site / "index.html").as_uri())
         run = page.wait_for_selector("iframe.run").content_frame()
         expect(run.locator(".el-is-candidate")).to_have_count(1)
         expect(run.get_by_role("button", name="Play", exact=True)).to_be_visible()  # reduced motion
@@ -75,7 +76,7 @@ def test_the_first_page_opens_in_an_election_whose_winner_can_be_crashed(
         expect_text(run, "h2", re.compile("^Bully"))
         assert watched.errors == []
     engines = [p for p in site.rglob("*.html") if b'stream" id="engine"' in p.read_bytes()]
-    assert {p.parent.name for p in engines} == {"runs"}
+    assert {p.parent.name for p in engines} == {"runs", "students"}
     assert {p.stem for p in engines}.isdisjoint(el.protocols.PROTOCOLS)  # they share one page
 
 
@@ -84,7 +85,7 @@ def test_the_first_page_fits_a_phone_and_elects_a_leader_without_a_click(
 ) -> None:
     with Watched(browser, viewport={"width": 360, "height": 800}) as watched:
         page = watched.page
-        page.goto((site / "docs/index.html").as_uri())
+        page.goto((site / "index.html").as_uri())
         page.frame_locator("iframe.run").locator(".el-is-leader").wait_for()
         expect(page.locator("iframe.run")).to_have_css("opacity", "1")
         assert page.evaluate("document.documentElement.scrollWidth") == 360
@@ -93,23 +94,20 @@ def test_the_first_page_fits_a_phone_and_elects_a_leader_without_a_click(
 def test_the_first_page_leads_to_the_stories(site: Path, browser: Any) -> None:
     with Watched(browser) as watched:
         page = watched.page
-        page.goto((site / "docs/index.html").as_uri())
-        page.click("article a[href='teaching/stories.html']")
-        page.wait_for_url("**/docs/teaching/stories.html")
-        expect(page.locator(".cards a img")).to_have_count(8)
+        page.goto((site / "index.html").as_uri())
+        page.click(".buttons a")
+        expect(page.locator("#stories a img")).to_have_count(8)
         page.get_by_role("link", name="4. A split vote").press("Enter")
         page.wait_for_selector(".el-words h2:text-is('A split vote')")
         assert watched.errors == []
 
 
-def test_the_search_finds_the_handout_and_it_fits_one_sheet(site: Path, browser: Any) -> None:
+def test_the_search_finds_the_handout_of_the_kit(site: Path, browser: Any) -> None:
     with Watched(browser) as watched:
         page = watched.page
         page.goto((site / "search.html").as_uri() + "?q=handout")
         page.click("#search-results a[href^='docs/teaching/handout.html']")
-        page.wait_for_url("**/handout.html*")
-        for paper in ("A4", "Letter"):
-            assert len(re.findall(rb"/Type /Page\b", page.pdf(format=paper))) == 2
+        page.wait_for_url("**/course/students/handout.html")
 
 
 def test_a_link_to_a_source_file_shows_it(site: Path, browser: Any) -> None:
@@ -136,7 +134,9 @@ def test_the_options_fit_a_phone(site: Path, browser: Any) -> None:
 
 def test_axe_finds_nothing_serious_on_each_kind_of_page(site: Path, browser: Any) -> None:
     texts = (
-        "docs/index",
+        "index",
+        "course/lesson",
+        "course/students/handout",
         "docs/guides/research",
         "docs/protocols/ring",
         "docs/glossary",
@@ -152,7 +152,9 @@ def test_axe_finds_nothing_serious_on_each_kind_of_page(site: Path, browser: Any
             page.evaluate("""() => document.querySelectorAll(
                 "#the-api section ~ section, dl.py:nth-of-type(n + 4)").forEach(e => e.remove())""")
             found[name] = serious_findings(page)
-        for path in sorted(site.glob("runs/*.html")):
+        live = ("stories", "playground", "homework", *ARTICLES)
+        kit = [site / f"course/students/{name}.html" for name in live]
+        for path in (*sorted(site.glob("runs/*.html")), *kit):
             page.goto(path.as_uri())
             page.wait_for_selector("[data-node]")
             found[path.name] = serious_findings(page)

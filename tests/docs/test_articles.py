@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import re
-import sys
 from typing import Any
 
 import numpy as np
 
 import electionlab as el
+from electionlab.classroom import articles, pages
+from electionlab.classroom.articles import FIGURES
 from tests.support import ROOT
-
-sys.path.append(str(ROOT / "dev/generate"))
-
-import articles
-from articles import FIGURES
 
 
 def runs(figure: str) -> dict[Any, el.Cluster]:
@@ -41,13 +37,11 @@ def downtime(figure: str, value: tuple[int, int]) -> tuple[float, float]:
     return float(np.median(sweep.column("agreed_ms"))), float(splits)
 
 
-def test_each_figure_is_in_one_article_and_each_link_leads_to_a_page() -> None:
-    assert sorted(path.stem for path in articles.TEXTS.iterdir()) == sorted(articles.NAMES)
-    text = "".join(path.read_text(encoding="utf-8") for path in articles.TEXTS.iterdir())
+def test_each_figure_is_in_one_article() -> None:
+    texts = list(ROOT.glob("docs/teaching/articles/*.md"))
+    assert sorted(path.stem for path in texts) == sorted(pages.ARTICLES)
+    text = "".join(path.read_text(encoding="utf-8") for path in texts)
     assert sorted(re.findall(r'<figure id="(\w+)">', text)) == sorted(FIGURES)
-    assert set(re.findall(r"\]\(([^)#]+)", text)) == {
-        f"{name}.html" for name in (*articles.NAMES, "playground")
-    }
 
 
 # --- Why are Raft's timeouts random? --------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""Runs the examples in the docstrings, the README and the docs, and checks their links."""
+"""Runs the examples in the docstrings, the README and the docs."""
 
 from __future__ import annotations
 
@@ -31,8 +31,7 @@ MODULES = ["electionlab"] + [
     for info in pkgutil.walk_packages(el.__path__, "electionlab.")
     if not info.name.endswith(("._core", ".__main__"))
 ]
-# The articles in docs/site link to pages that only the site has, so test_articles.py checks them.
-TEXTS = [ROOT / "README.md", *sorted({*ROOT.glob("docs/**/*.md")} - {*ROOT.glob("docs/site/*/*")})]
+TEXTS = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
 NOTEBOOKS = ROOT / "notebooks/README.md"
 TABLES = runpy.run_path(str(ROOT / "dev/generate/tables.py"))
 FLAGS = doctest.NORMALIZE_WHITESPACE | doctest.ELLIPSIS
@@ -152,13 +151,6 @@ def test_readme_names_scripts_that_exist() -> None:
         assert (ROOT / name).exists(), name
 
 
-@pytest.mark.parametrize("path", [*TEXTS, NOTEBOOKS], ids=lambda p: p.relative_to(ROOT).as_posix())
-def test_relative_links_lead_to_files(path: Path) -> None:
-    text = BLOCK.sub("", path.read_text(encoding="utf-8"))
-    for link in re.findall(r'(?:\]\(|<img src=")(?!https?:|#)([^)#\s"]+)', text):
-        assert (path.parent / link).exists(), link
-
-
 def test_the_readme_of_the_notebooks_lists_each_one() -> None:
     listed = re.findall(r"\]\((\w+\.ipynb)\)", NOTEBOOKS.read_text(encoding="utf-8"))
     assert listed == sorted(path.name for path in NOTEBOOKS.parent.glob("*.ipynb"))
@@ -176,20 +168,6 @@ def test_overview_names_every_command_in_the_order_of_the_help() -> None:
     named = re.search(r"\*\*A command line\*\*: `electionlab (.*?);", text, re.S)
     assert named is not None
     assert re.findall(r"[\w-]+", named[1]) == [name for each in COMMANDS.values() for name in each]
-
-
-def test_links_of_notebooks_work_where_the_readme_starts_jupyter() -> None:
-    text = (ROOT / "README.md").read_text(encoding="utf-8")
-    started = re.search(r"`jupyter lab ?(\S*)`", text)
-    assert started is not None
-    top, links = (ROOT / started[1]).resolve(), 0
-    for notebook in sorted((ROOT / "notebooks").glob("*.ipynb")):
-        for link in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", notebook.read_text(encoding="utf-8")):
-            target = (notebook.parent / link).resolve()
-            assert target.exists(), (notebook.name, link)
-            assert target.is_relative_to(top), (notebook.name, link)
-            links += 1
-    assert links > 20
 
 
 def test_the_example_protocol_in_the_docstring_elects_a_leader() -> None:

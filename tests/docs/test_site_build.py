@@ -10,6 +10,7 @@ from electionlab.classroom import course
 from electionlab.classroom.stories import STORIES
 from tests.docs.site_build import DRAWN, build
 from tests.docs.site_build import site as site
+from tests.links import dead_links
 from tests.support import ROOT
 
 
@@ -26,7 +27,7 @@ def test_dead_links_missing_images_and_unlisted_pages_fail_the_build(tmp_path: P
 
 def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
     pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
-    assert 'src="../runs/stories.html#3"' in pages["02_raft_step_by_step"]
+    assert 'src="../course/students/stories.html#only=3"' in pages["02_raft_step_by_step"]
     assert 'src="../runs/03_timeouts_and_split_votes.html"' in pages["03_timeouts_and_split_votes"]
     assert [name for name, text in pages.items() if "this cell to see it live" in text] == []
 
@@ -36,12 +37,12 @@ def test_a_protocol_opens_on_its_first_story_or_else_on_its_idea(site: Path) -> 
     for name in el.protocols.PROTOCOLS:
         page = (site / f"docs/protocols/{name}.html").read_text(encoding="utf-8")
         opening = page.partition("</h1>")[2].partition(">")[0]
-        expected = f'stories.html#{told.index(name) + 1}"' if name in told else 'class="idea"'
+        expected = f'stories.html#only={told.index(name) + 1}"' if name in told else 'class="idea"'
         assert expected in opening, name
 
 
 def test_each_thumbnail_links_to_its_story(site: Path) -> None:
-    page = (site / "docs/teaching/stories.html").read_text(encoding="utf-8")
+    page = (site / "course/students/index.html").read_text(encoding="utf-8")
     links = re.findall(r'stories\.html#(\d)"><img [^>]*/([a-z_]+)\d*\.png', page)
     assert links == [(str(number), name) for number, name in enumerate(STORIES, 1)]
 
@@ -56,11 +57,14 @@ def test_the_teachers_table_counts_the_exercises_of_every_notebook() -> None:
 
 def test_each_notebook_can_be_downloaded_and_its_exercises_lead_there(site: Path) -> None:
     for notebook in course.notebooks():
-        copy = site / "notebooks" / notebook.name
+        copy = site / "course/students/notebooks" / notebook.name
         assert copy.read_text(encoding="utf-8") == course.student_copy(notebook)
-        page = copy.with_suffix(".html").read_text(encoding="utf-8")
+        page = (site / f"notebooks/{notebook.stem}.html").read_text(encoding="utf-8")
         exercises = notebook.read_text(encoding="utf-8").count("el.exercises.check(")
-        assert page.count(f'<a href="{notebook.name}" download>') > exercises
+        assert (
+            page.count(f'<a href="../course/students/notebooks/{notebook.name}" download>')
+            > exercises
+        )
         assert "not answered yet" not in page
 
 
@@ -75,10 +79,13 @@ def test_every_link_to_a_live_page_leads_to_a_file(site: Path) -> None:
     targets = {
         (page.parent / address).resolve()
         for page in [*site.glob("docs/**/*.html"), *site.glob("notebooks/*.html")]
-        for address in re.findall(r'href="([^"?#]*runs/[^"?#]+)', page.read_text(encoding="utf-8"))
+        for address in re.findall(
+            r'href="([^"?#]*course/[^"?#]+)', page.read_text(encoding="utf-8")
+        )
     }
-    assert site.resolve() / "runs/playground.html" in targets
+    assert site.resolve() / "course/students/playground.html" in targets
     assert sorted(str(target) for target in targets if not target.is_file()) == []
+    assert dead_links(site, [site / "index.html", *site.glob("course/**/*.html")]) == []
 
 
 def test_every_page_embeds_only_files_of_the_site(site: Path) -> None:

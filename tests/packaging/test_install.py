@@ -19,6 +19,7 @@ from packaging.requirements import Requirement
 import electionlab as el
 from electionlab import _core
 from electionlab._util.optional import EXTRAS
+from tests.links import dead_links
 from tests.support import ROOT
 
 if sys.version_info >= (3, 11):
@@ -308,6 +309,17 @@ def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
         done = python("-m", "electionlab", *step.split())
         assert done.returncode == code, (step, done.stderr)
         assert "Traceback" not in done.stderr, step
+
+
+def test_the_installed_wheel_writes_the_whole_course_without_extras(
+    small: Path, tmp_path: Path
+) -> None:
+    command = [sys.executable, "-S", "-m", "electionlab", "course", "."]
+    subprocess.run(command, check=True, cwd=tmp_path, env={"PYTHONPATH": str(small)})
+    assert len(list(tmp_path.glob("students/notebooks/*.ipynb"))) == 10
+    assert len(list(tmp_path.glob("solutions/0*.html"))) == 9
+    assert (tmp_path / "index.html").exists()
+    assert dead_links(tmp_path) == []  # so all that the first page leads to is there
 
 
 def test_sweeps_and_compare_need_no_extra(small: Path, tmp_path: Path) -> None:

@@ -115,12 +115,10 @@ def test_each_public_function_and_class_has_a_docstring(path: str) -> None:
 
 def test_the_api_page_lists_names_that_exist() -> None:
     page = (ROOT / "docs/reference/api.md").read_text(encoding="utf-8")
-    blocks = re.findall(r"```\{api\} ?(\w*)\n(.*?)```", page, re.DOTALL)
-    assert blocks
-    for module, names in blocks:
-        for name in names.split():
-            path, _, last = ".".join(filter(None, ["el", module, name])).rpartition(".")
-            assert last in EXPECTED[path], name
+    names = re.findall(r"`(el[\w.]*)\.(\w+)`", page)
+    assert names
+    for path, name in names:
+        assert name in EXPECTED[path], (path, name)
 
 
 def test_a_missing_top_level_name_is_suggested_from_its_submodule() -> None:

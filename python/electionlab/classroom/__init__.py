@@ -2,7 +2,7 @@
 
 `cases` and `tasks` hold the case studies and the homework by name. `grade` judges the files that
 students submit, and the module `stories` has short runs with captions. `write_course` writes
-the notebooks, and `sliders` repeats an experiment in one. Their exercises are in
+the pages and the notebooks, and `sliders` repeats an experiment in a notebook. The exercises are in
 `electionlab.exercises`.
 """
 

@@ -1,51 +1,31 @@
-"""Writes the notebooks of the course as files that a teacher can hand out one by one."""
+"""Writes the course kit, a folder with all that a teacher and a class need offline."""
 
 from __future__ import annotations
 
 import json
 import os
 import re
+import tempfile
 from pathlib import Path
 
-from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import path_of
+from electionlab.classroom.pages import ADDRESSES, notebooks, outside_reference, write_pages
 
-#: The build installs the notebooks beside the engine; see cpp/cmake/install_notebooks.cmake.
-_INSTALLED_NOTEBOOKS = Path(_core.__file__).parent / "lib" / "notebooks"
-_CLONE_ROOT = Path(__file__).resolve().parent.parent.parent.parent
-#: A Markdown link to a file of the repository, as its text and its path.
-_RELATIVE_LINK = re.compile(r"\[([^\[\]]+)\]\((?!\w+:|#)([^)#]+)[^)]*\)")
-
-
-def notebooks() -> list[Path]:
-    """Returns the course's notebooks, in the order of their numbers.
-
-    Raises:
-        FileNotFoundError: This installation has no notebooks.
-    """
-    # An editable installation has both folders, and only the clone's follows the edits.
-    folder = (
-        _CLONE_ROOT / "notebooks"
-        if (_CLONE_ROOT / "cpp/electionlab").is_dir()
-        else _INSTALLED_NOTEBOOKS
-    )
-    found = sorted(folder.glob("*.ipynb"))
-    if not found:
-        raise FileNotFoundError(f"the notebooks are missing from {folder}; reinstall electionlab")
-    return found
+#: A Markdown link that leaves the folder of the notebooks, as its text and its path.
+_OUTSIDE_LINK = re.compile(r"\[([^\[\]]+)\]\((\.\./[^)#\s]+)[^)]*\)")
 
 
 def student_copy(notebook: Path) -> str:
-    """Returns the text of a notebook that needs no file beside it and gives no result away.
+    """Returns the text of a notebook that links to no file but notebooks, and gives no result away.
 
-    Links to other files become plain references. Of the outputs, only the still pictures of the
-    widgets remain.
+    Other links become plain references, because Jupyter opens nothing above its folder. Of the
+    outputs, only the still pictures of the widgets remain.
     """
     content = json.loads(notebook.read_text(encoding="utf-8"))
     for cell in content["cells"]:
         if cell["cell_type"] == "markdown":
-            text = _RELATIVE_LINK.sub(_link_as_text, "".join(cell["source"]))
+            text = _OUTSIDE_LINK.sub(_link_as_text, "".join(cell["source"]))
             cell["source"] = text.splitlines(keepends=True)
             continue
         cell["execution_count"] = None
@@ -55,42 +35,65 @@ def student_copy(notebook: Path) -> str:
 
 
 def _link_as_text(link: re.Match[str]) -> str:
-    text, path = link.groups()
-    if path.endswith(".ipynb"):
-        return text  # it names the notebook's number
-    return f"{text} (`{path.removeprefix('../')}`)"
+    text, source = link[1], link[2].removeprefix("../docs/")
+    folder, _, page = ADDRESSES.get(source, "").partition("#")[0].partition("/")
+    if folder == "students":
+        return f"{text} (`{page}` among the course's pages)"
+    return text + outside_reference(source)
+
+
+def write_kit(folder: Path, home: str | None = None) -> None:
+    """Writes the pages as `write_pages` does, and the notebooks. It replaces existing files."""
+    copies = folder / "students/notebooks"
+    copies.mkdir(parents=True, exist_ok=True)
+    for notebook in notebooks():
+        (copies / notebook.name).write_bytes(student_copy(notebook).encode())
+    write_pages(folder, home)
 
 
 @explained
 def write_course(folder: str | os.PathLike[str]) -> dict[Path, bool]:
-    """Writes all notebooks of the course into a folder, as ``electionlab course DIR`` does.
+    """Writes the whole course into a folder, as ``electionlab course DIR`` does.
 
-    Each file works alone, so you can hand out any one of them. It has no saved results, so that a
-    student predicts before she sees. No existing file is changed.
+    Open ``index.html`` there. All pages work offline. The subfolder ``students`` is meant to be
+    handed out. It has the handout, the stories, the articles, the playground, the homework page and
+    the notebooks, and no link leads out of it. The lesson plan with the handout's answers, and the
+    solutions of the exercises, lie beside it. No existing file is changed.
 
     Args:
         folder: It is created if it does not exist.
 
     Returns:
-        For the path of each notebook, whether the file now holds the course's version. False means
-        that a different file was there, such as a student's work, and was kept.
+        For the path of each file, whether it now holds the course's version. False means that a
+        different file was there and was kept, such as a student's work or the page of an older
+        electionlab.
 
     Raises:
         OSError: The folder or a file cannot be written.
 
     Example:
-        ``el.classroom.write_course("course")``, and then ``jupyter lab course`` in a terminal.
+        ``el.classroom.write_course("course")``, and then open ``course/index.html`` in a browser.
     """
     out = path_of("folder", folder)
     out.mkdir(parents=True, exist_ok=True)
-    fresh = {}
-    for notebook in notebooks():
-        path, data = out / notebook.name, student_copy(notebook).encode()
-        try:
-            with path.open("xb") as file:
-                file.write(data)
-        except FileExistsError:
-            fresh[path] = path.read_bytes() == data
-        else:
-            fresh[path] = True
-    return fresh
+    with tempfile.TemporaryDirectory() as name:
+        write_kit(Path(name))
+        files = sorted(path for path in Path(name).rglob("*") if path.is_file())
+        contents = {out / path.relative_to(name): path.read_bytes() for path in files}
+    return {path: _create(path, data) for path, data in contents.items()}
+
+
+def _create(path: Path, data: bytes) -> bool:
+    """Writes a file unless it exists, and returns whether it now holds the data."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        file = path.open("xb")
+    except FileExistsError:
+        return path.read_bytes() == data
+    try:
+        with file:
+            file.write(data)
+    except BaseException:
+        path.unlink()  # or the next call would keep half a file as somebody's work
+        raise
+    return True

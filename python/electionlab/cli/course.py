@@ -1,4 +1,4 @@
-"""The command `course`, which writes the notebooks into a folder."""
+"""The command `course`, which writes the course kit into a folder."""
 
 from __future__ import annotations
 
@@ -16,18 +16,25 @@ def course(
         Path, typer.Argument(metavar="DIR", help="The folder. It is created if it does not exist.")
     ],
 ) -> None:
-    """Write the notebooks of the course into a folder.
+    """Write a lesson, live pages and notebooks for a class.
 
-    Each notebook works alone, so you can hand out any one of them. An existing file is never
-    changed. To get a fresh copy of a notebook, rename yours and run this command again.
+    Open DIR/index.html in a browser. All pages work offline. Hand out DIR/students, which has the
+    handout, the stories, the articles, the playground, the homework and the notebooks. The lesson
+    plan and the answers lie beside that folder.
+
+    An existing file is never changed. To get a fresh copy of one, rename it and run this command
+    again. After an update of electionlab, use a new folder.
 
     \b
     Examples:
-      electionlab course notebooks-for-class
+      electionlab course my-course
     """  # noqa: D301
     fresh = write_course(folder)
     for path in fresh:
         if not fresh[path]:
             typer.echo(f"kept your {path}, which differs; rename it to get a fresh copy")
-    typer.echo(f"{sum(fresh.values())} of {len(fresh)} notebooks in {folder} are fresh copies.")
-    typer.echo(f"To open them: jupyter lab {system.shell_word(str(folder))}")
+    students = folder / "students"
+    typer.echo(f"{sum(fresh.values())} of the course's {len(fresh)} files are fresh copies.")
+    typer.echo(f"Open in a browser:  {folder / 'index.html'}")
+    typer.echo(f"Hand out:           {students} (the answers lie outside it)")
+    typer.echo(f"Run the notebooks:  jupyter lab {system.shell_word(str(students / 'notebooks'))}")

@@ -18,15 +18,29 @@ from tests.support import ROOT
 NAMES = sorted(path.name for path in ROOT.glob("notebooks/*.ipynb"))
 
 
-def test_a_students_copy_has_no_link_to_a_file_and_no_result(tmp_path: Path) -> None:
-    written = el.classroom.write_course(tmp_path / "new" / "course")
-    assert [path.name for path, fresh in written.items() if fresh] == NAMES
-    for path in written:
-        cells = json.loads(path.read_text(encoding="utf-8"))["cells"]
-        prose = "".join(line for c in cells if c["cell_type"] == "markdown" for line in c["source"])
-        assert re.findall(r'(?:\]\(|href="|src=")(?!https?:|#).*', prose) == [], path.name
-        assert "docs/guides/installation.md" in prose
-        assert all(c["metadata"] == {"tags": ["widget"]} for c in cells if c.get("outputs"))
+def test_a_students_copy_has_no_result() -> None:
+    assert [path.name for path in course.notebooks()] == NAMES
+    for path in course.notebooks():
+        cells = json.loads(course.student_copy(path))["cells"]
+        assert all("widget" in cell["metadata"]["tags"] for cell in cells if cell.get("outputs"))
+
+
+@pytest.mark.parametrize(
+    ("target", "expected"),
+    [
+        ("06_zookeeper.ipynb", "[this](06_zookeeper.ipynb)"),
+        ("https://raft.github.io", "[this](https://raft.github.io)"),
+        ("../docs/protocols/raft.md#options", "this (`docs/protocols/raft.md` "),
+        ("../bench/run.py", "this (`bench/run.py` "),
+        ("../docs/guides/installation.md", "this (`installation.html` "),
+    ],
+)
+def test_a_students_copy_names_the_files_that_jupyter_cannot_open(
+    target: str, expected: str, tmp_path: Path
+) -> None:
+    cell, path = {"cell_type": "markdown", "source": [f"[this]({target})"]}, tmp_path / "a.ipynb"
+    path.write_text(json.dumps({"cells": [cell]}), encoding="utf-8")
+    assert json.loads(course.student_copy(path))["cells"][0]["source"][0].startswith(expected)
 
 
 @pytest.mark.slow
@@ -34,12 +48,14 @@ def test_the_command_keeps_a_students_work_and_says_so(tmp_path: Path) -> None:
     from tests.python.cli.helpers import call, refused
 
     assert "kept" not in call("course", str(tmp_path)).stdout
-    mine, lost = tmp_path / NAMES[4], tmp_path / NAMES[5]
-    mine.write_text("my answers", encoding="utf-8")
+    mine, lesson = tmp_path / "students/notebooks" / NAMES[4], tmp_path / "lesson.html"
+    lost, added = mine.with_name(NAMES[5]), tmp_path / "students/week3.html"
+    for path in (mine, lesson, added):
+        path.write_text("my work", encoding="utf-8")
     lost.unlink()
     said = call("course", str(tmp_path)).stdout
-    assert re.findall(r"kept your (.*?), ", said) == [str(mine)]
-    assert mine.read_text(encoding="utf-8") == "my answers"
+    assert re.findall(r"kept your (.*?), ", said) == [str(lesson), str(mine)]
+    assert {path.read_text(encoding="utf-8") for path in (mine, lesson, added)} == {"my work"}
     assert lost.exists()
     assert str(mine) in refused("course", str(mine))
 

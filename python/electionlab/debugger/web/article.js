@@ -1,13 +1,14 @@
 // The live figures of an article. Each has one slider, and shows a run or a distribution for its
-// position. dev/generate/articles.py writes their data. A notebook's sliders use the same figure.
+// position. classroom/articles.py writes their data. A notebook's sliders use the same figure.
 
 import { About, linkPath } from "./about.js";
 import { RunAnimation } from "./animation.js";
 import { control, sliderControl } from "./controls.js";
-import { clear, clip, draw, make } from "./elements.js";
+import { clear, clip, draw, make, put } from "./elements.js";
 import { Frame } from "./frame.js";
 import { Histogram, TrialRunner } from "./histogram.js";
-import { drawSign, widthOf } from "./marks.js";
+import { drawLossInLanes, drawTimeouts, laneOfWall, sampleTimeouts, ticksOf } from "./lanes.js";
+import { crossPath, drawSign, widthOf } from "./marks.js";
 import { PAGE_KINDS } from "./saved.js";
 import { capital, count, listed } from "./sentences.js";
 import { ICONS, homeLink } from "./simple.js";
@@ -140,7 +141,10 @@ const OUTCOMES = {
 // The timeline of a figure has a lane for each node, and its time runs evenly. So the whole run is
 // visible at once, and the reader sees what the slider moves.
 function drawLanes(svg, run, width) {
-    const { about } = run, members = about.topology.order, resource = run.takeovers[0]?.node;
+    const { about } = run, resource = run.takeovers[0]?.node;
+    // The sides of a partition lie together, so that one wall separates them.
+    const far = run.cuts.find(({ sides }) => sides)?.sides[1] ?? [];
+    const members = about.topology.order.toSorted((a, b) => far.includes(a) - far.includes(b));
     const services = about.labels.map((_, i) => i + 1).slice(about.members);
     const order = [...services.filter((n) => n !== resource), ...members];
     // The resource lies between its writers, so that few writes cross a lane.
@@ -172,11 +176,24 @@ function drawLanes(svg, run, width) {
         .map(({ node: { leader }, ...period }) =>
             leader && bar(n, period, "held", `held by ${nameOf(leader)}`, nameOf(leader)));
     const takenOver = (n) => run.takeovers.filter((row) => row.fields.takeover > 1).slice(0, 1)
-        .map((row) => bar(n, { from: row.time_ns / 1e6, to: run.end }, "held"));
+        .map((row) => bar(n, { from: row.time_ns / 1e6, to: run.end }, "taken"));
     const lanes = order.flatMap((n) => [
         draw("path", { class: "el-lane-line", d: `M${left} ${y(n)}H${width}` }),
         draw("text", { y: y(n) + 4, text: nameOf(n) }),
         ...(n === resource ? takenOver(n) : n > about.members ? holders(n) : member(n))]);
+    const timeouts = order.map((n) =>
+        put(drawTimeouts(run.timeoutsOf(n), x, y(n) + half, 2 * half), { "data-lane": n }, []));
+    // A crash that is too short for a bar gets a cross.
+    const restarts = run.restarts().filter(({ from, at }) => x(at) - x(from) < 8)
+        .map(({ node, at }, i, all) => {
+            const text = "crashes and restarts", reach = widthOf(text, 12);
+            const next = all.slice(i + 1).find((other) => other.node === node);
+            const fits = x(at) + reach < x(next?.at ?? run.end);
+            return draw("g", { class: "el-restart", transform: `translate(${x(at)} ${y(node)})` },
+                draw("path", { class: "el-cross", d: crossPath(5) }),
+                draw("text", { x: fits ? 10 : -10, y: 4, "text-anchor": fits ? "start" : "end",
+                    text: (fits || !next) && text }));
+        });
     const walls = run.cuts.flatMap(({ at, sides }, i) => {
         const side = (n) => sides.findIndex((nodes) => nodes.includes(n));
         const split = sides ? order.filter((n) => side(n) >= 0) : [];
@@ -187,10 +204,16 @@ function drawLanes(svg, run, width) {
     const sentAt = new Map(run.rows.filter((row) => row.kind === "send")
         .map((row) => [row.message, row.time_ns]));
     const arrows = run.rows.filter((row) => ["deliver", "drop"].includes(row.kind) &&
-        run.arrowKinds.includes(row.message_kind)).map((row) => {
+        run.arrowKinds.includes(row.message_kind)).flatMap((row) => {
         const p = { x: x((sentAt.get(row.message) ?? row.time_ns) / 1e6), y: y(row.peer) };
-        const q = { x: x(row.time_ns / 1e6), y: y(row.node) };
-        return draw("path", { class: `el-lane-arrow el-lane-${row.kind}`, d: linkPath(p, q, 7) });
+        const at = row.time_ns / 1e6, isCut = row.reason === "cut", isLost = row.kind === "drop";
+        // A wall runs below a resource that belongs to neither side.
+        const isCutOff = (lane) => run.stateAt(at).cuts
+            .includes(`${row.peer} ${order[order[lane] === resource ? lane - 1 : lane]}`);
+        const [from, to] = [row.peer, row.node].map((n) => order.indexOf(n));
+        const q = { x: x(at), y: high * ((isCut ? laneOfWall(from, to, isCutOff) : to) + 0.5) };
+        return [draw("path", { class: `el-lane-arrow el-lane-${row.kind}`,
+            d: linkPath(p, q, isCut ? 0 : 7) }), isLost && drawLossInLanes(q, isCut)];
     });
     // Where the tokens of one writer would overlap, the writes are dots.
     const isCrowded = run.writes.filter((write, i) => run.writes[i + 1]?.from === write.from &&
@@ -228,17 +251,13 @@ function drawLanes(svg, run, width) {
     const beats = run.rows.filter((row) => row.kind === "deliver" && row.sign === "beat")
         .map((row) => draw("circle",
             { class: "el-heard", cx: x(row.time_ns / 1e6), cy: y(row.node), r: 2 }));
-    const least = (52 * run.end) / Math.max(width - left, 52), ticks = [];
-    const step = [1, 2, 5, 10].map((k) => k * 10 ** Math.max(Math.floor(Math.log10(least)), 0))
-        .find((ms) => ms > least);
-    for (let t = 0; t < run.end && x(t) < width - 22; t += step) {
-        ticks.push(draw("path", { class: "el-axis", d: `M${x(t)} ${base}v4` }),
-            draw("text", { class: "el-ms", x: x(t), y: base + 17, text: t ? t : "0 ms" }));
-    }
+    const ticks = ticksOf(0, run.end, width - left).flatMap(([t, text]) => [
+        draw("path", { class: "el-axis", d: `M${x(t)} ${base}v4` }),
+        draw("text", { class: "el-ms", x: x(t), y: base + 17, text })]);
     svg.setAttribute("height", base + 22);
     svg.parentNode.style.setProperty("--el-names", `${left}px`);
-    clear(svg, ...lanes, ...arrows, ...beats, ...walls, ...writes, ...votes, ...ticks,
-        draw("path", { class: "el-axis", d: `M${left} ${base}H${width}` }));
+    clear(svg, ...timeouts, ...lanes, ...arrows, ...beats, ...walls, ...writes, ...votes,
+        ...restarts, ...ticks, draw("path", { class: "el-axis", d: `M${left} ${base}H${width}` }));
 }
 
 // A run, which opens at its end and can be played. It is also the `view` of its ring.
@@ -259,8 +278,11 @@ class RunFigure {
         this.clock = make("span", { class: "el-clock" });
         this.chart = make("div", { class: "el-chart" }, this.lanes,
             make("div", { class: "el-scrub" }, this.future, this.time));
+        this.legend = make("span", { class: "el-legend" },
+            draw("svg", { viewBox: "-32 -12 64 26", "aria-hidden": true }, sampleTimeouts()),
+            "time until a timeout");
         root.prepend(this.ring.svg, this.chart,
-            make("div", { class: "el-player" }, this.button, this.clock), this.verdict);
+            make("div", { class: "el-player" }, this.button, this.legend, this.clock), this.verdict);
         new ResizeObserver(() => this.drawLanes()).observe(this.chart);
         new IntersectionObserver((entries) => entries.at(-1).isIntersecting || this.play(false))
             .observe(this.root);
@@ -281,6 +303,7 @@ class RunFigure {
         this.animation = run;
         this.about = run.about;
         this.time.max = run.end;
+        this.legend.hidden = !run.about.labels.some((_, i) => run.timeoutsOf(i + 1).length);
         clear(this.verdict, make("b", { text: verdict, "data-good": String(isGood) }),
             ` ${details}`);
         this.ring.build();

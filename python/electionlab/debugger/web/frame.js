@@ -9,8 +9,9 @@ export class Frame {
     constructor(root, chapters, height, stage = root) {
         this.root = root;
         this.stage = stage;
-        // The site's pages link back to it, unless they are embedded or were downloaded.
-        this.home = top === self && /\/runs\/[^/]+$/.test(location.pathname) && root.dataset.home;
+        // The course's pages link to its first page, unless they are embedded or were moved.
+        this.home = top === self && /\/students\/[^/]+$/.test(location.pathname)
+            && root.dataset.home;
         this.chapters = chapters;
         this.height = height; // in pixels for each view, or null to fill the page
         this.large = false;

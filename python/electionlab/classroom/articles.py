@@ -1,6 +1,6 @@
-"""The explorable articles of the site. Their texts are in docs/site/articles.
+"""The figures of the explorable articles, whose texts are in docs/teaching/articles.
 
-A text marks the place of a figure with ``<figure id="NAME"></figure>``, and `FIGURES` says what it
+A text marks the place of a figure with ``<figure id="NAME">``, and `FIGURES` says what it
 shows at each position of its slider. A page holds no results. It gets the settings and the actions
 of each run, which its own engine then simulates (web/article.js).
 """
@@ -11,21 +11,20 @@ import dataclasses
 import re
 import warnings
 from collections.abc import Callable, Sequence
-from pathlib import Path
 from typing import Any
 
-from markdown_it import MarkdownIt
-
-import electionlab as el
-from electionlab.debugger.page import page_of, write_page
+from electionlab._util.validation import UsageWarning
+from electionlab.cluster.cluster import Cluster
+from electionlab.debugger.page import page_of
+from electionlab.model.network import Network, Resource
+from electionlab.model.quorums import Quorum
+from electionlab.protocols.catalog import Bully, Lease, Raft
 from electionlab.sweeps.points import Base, make_points
 
-TEXTS = Path(__file__).resolve().parents[2] / "docs/site/articles"
-NAMES = ("why_random_timeouts", "why_a_majority", "why_fencing_tokens")
 #: The seed of the distributions. It is the playground's, so that both show the same trials.
 SEED = 7
 #: Equal delays keep chance out of the figures that are not about chance.
-STEADY = el.Network(one_way_delay_ms=10)
+STEADY = Network(one_way_delay_ms=10)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -68,8 +67,8 @@ class Elections:
 
     def cluster(self) -> dict[str, Any]:
         """Returns the arguments of `electionlab.sweep` that describe the cluster."""
-        protocol = el.Raft(5, election_timeout_ms=self.timeout_ms)
-        return {"protocol": protocol, "network": el.Network(one_way_delay_ms=self.delay_ms)}
+        protocol = Raft(5, election_timeout_ms=self.timeout_ms)
+        return {"protocol": protocol, "network": Network(one_way_delay_ms=self.delay_ms)}
 
     def data(self) -> dict[str, Any]:
         """Returns the point of the sweep, and the address of the playground that has it."""
@@ -82,10 +81,10 @@ class Elections:
 # --- Why are Raft's timeouts random? --------------------------------------------------------------
 
 
-def failover(timeout_ms: tuple[int, int], *, head_start_ms: int = 0, seed: int = 1) -> el.Cluster:
+def failover(timeout_ms: tuple[int, int], *, head_start_ms: int = 0, seed: int = 1) -> Cluster:
     """The leader crashes. Node 3's timeout is shorter than the others by ``head_start_ms``."""
-    protocol = el.Raft(5, election_timeout_ms=timeout_ms)
-    cluster = el.Cluster(protocol, seed=seed, network=STEADY, initial_leader=1)
+    protocol = Raft(5, election_timeout_ms=timeout_ms)
+    cluster = Cluster(protocol, seed=seed, network=STEADY, initial_leader=1)
     if head_start_ms:
         cluster.set_options(3, election_timeout_ms=[ms - head_start_ms for ms in timeout_ms])
     cluster.run(until=80)
@@ -94,14 +93,14 @@ def failover(timeout_ms: tuple[int, int], *, head_start_ms: int = 0, seed: int =
     return cluster
 
 
-def healthy(shortest_ms: int) -> el.Cluster:
+def healthy(shortest_ms: int) -> Cluster:
     """Nothing fails. The timeouts lie between ``shortest_ms`` and twice as much."""
     with warnings.catch_warnings():  # the figure shows what the warning is about
-        warnings.simplefilter("ignore", el.types.UsageWarning)
-        protocol = el.Raft(
+        warnings.simplefilter("ignore", UsageWarning)
+        protocol = Raft(
             5, election_timeout_ms=(shortest_ms, 2 * shortest_ms), heartbeat_interval_ms=50
         )
-    cluster = el.Cluster(protocol, seed=1, network=STEADY, initial_leader=1)
+    cluster = Cluster(protocol, seed=1, network=STEADY, initial_leader=1)
     cluster.run(until=490)
     return cluster
 
@@ -109,9 +108,9 @@ def healthy(shortest_ms: int) -> el.Cluster:
 # --- Why a majority? ------------------------------------------------------------------------------
 
 
-def silence(fault: str) -> el.Cluster:
+def silence(fault: str) -> Cluster:
     """The leader of Bully, which takes no vote, crashes or is cut off."""
-    cluster = el.Cluster(el.Bully(5), seed=1, network=STEADY, initial_leader=5)
+    cluster = Cluster(Bully(5), seed=1, network=STEADY, initial_leader=5)
     cluster.run(until=80)
     if fault == "crashes":
         cluster.crash(5)
@@ -121,19 +120,19 @@ def silence(fault: str) -> el.Cluster:
     return cluster
 
 
-def split(nodes: int, votes: int, side: int) -> el.Cluster:
+def split(nodes: int, votes: int, side: int) -> Cluster:
     """A first election, in which the nodes up to ``side`` cannot reach the others."""
-    quorum = el.Quorum.at_least(votes, unsafe=2 * votes <= nodes)
-    cluster = el.Cluster(el.Raft(nodes, quorum=quorum), seed=2, network=STEADY)
+    quorum = Quorum.at_least(votes, unsafe=2 * votes <= nodes)
+    cluster = Cluster(Raft(nodes, quorum=quorum), seed=2, network=STEADY)
     cluster.partition(range(1, side + 1), range(side + 1, nodes + 1))
     cluster.run(until=490)
     return cluster
 
 
-def forgetful(kept: str) -> el.Cluster:
+def forgetful(kept: str) -> Cluster:
     """Nodes 1 and 3 reach only node 2, which restarts between their requests for its vote."""
-    protocol = el.Raft(3, mutations=[] if kept == "on disk" else ["vote_not_persisted"])
-    cluster = el.Cluster(protocol, seed=1, network=STEADY)
+    protocol = Raft(3, mutations=[] if kept == "on disk" else ["vote_not_persisted"])
+    cluster = Cluster(protocol, seed=1, network=STEADY)
     cluster.cut(1, 3, both_ways=True)
     for node, timeout_ms in ((1, 30), (2, 300), (3, 120)):
         cluster.run(until=0)
@@ -146,9 +145,9 @@ def forgetful(kept: str) -> el.Cluster:
     return cluster
 
 
-def two_down(nodes: int) -> el.Cluster:
+def two_down(nodes: int) -> Cluster:
     """The leader and one more node crash."""
-    cluster = el.Cluster(el.Raft(nodes), seed=2, network=STEADY, initial_leader=1)
+    cluster = Cluster(Raft(nodes), seed=2, network=STEADY, initial_leader=1)
     cluster.run(until=80)
     cluster.crash(1)
     cluster.crash(2)
@@ -156,9 +155,9 @@ def two_down(nodes: int) -> el.Cluster:
     return cluster
 
 
-def old_leader(side: int) -> el.Cluster:
+def old_leader(side: int) -> Cluster:
     """The network splits with the leader among ``side`` nodes. Then a client asks every leader."""
-    cluster = el.Cluster(el.Raft(5), seed=2, network=STEADY, initial_leader=1)
+    cluster = Cluster(Raft(5), seed=2, network=STEADY, initial_leader=1)
     cluster.run(until=80)
     cluster.partition(range(1, side + 1), range(side + 1, 6))
     cluster.run(until=480)
@@ -172,14 +171,14 @@ def old_leader(side: int) -> el.Cluster:
 # --- Why does a lease need a fencing token? -------------------------------------------------------
 
 
-def holder(fencing: str = "none", ttl_ms: int = 150) -> el.Cluster:
+def holder(fencing: str = "none", ttl_ms: int = 150) -> Cluster:
     """Node 1 holds the lease. It begins a job at 20 ms and every 80 ms after that."""
-    resource = el.Resource(fencing=fencing, work_interval_ms=40, work_ms=40)
-    protocol = el.Lease(2, lease_ttl_ms=ttl_ms, renew_interval_ms=50, retry_interval_ms=(30, 60))
-    return el.Cluster(protocol, seed=1, network=STEADY, initial_leader=1, resource=resource)
+    resource = Resource(fencing=fencing, work_interval_ms=40, work_ms=40)
+    protocol = Lease(2, lease_ttl_ms=ttl_ms, renew_interval_ms=50, retry_interval_ms=(30, 60))
+    return Cluster(protocol, seed=1, network=STEADY, initial_leader=1, resource=resource)
 
 
-def crashed_holder(ttl_ms: int) -> el.Cluster:
+def crashed_holder(ttl_ms: int) -> Cluster:
     """The holder crashes."""
     cluster = holder(ttl_ms=ttl_ms)
     cluster.run(until=165)
@@ -188,7 +187,7 @@ def crashed_holder(ttl_ms: int) -> el.Cluster:
     return cluster
 
 
-def paused_holder(for_ms: int, at_ms: int = 125, fencing: str = "none") -> el.Cluster:
+def paused_holder(for_ms: int, at_ms: int = 125, fencing: str = "none") -> Cluster:
     """The holder pauses, by default in the middle of its second job."""
     cluster = holder(fencing)
     cluster.run(until=at_ms)
@@ -197,7 +196,7 @@ def paused_holder(for_ms: int, at_ms: int = 125, fencing: str = "none") -> el.Cl
     return cluster
 
 
-def slow_write(delay_ms: int, fencing: str = "none") -> el.Cluster:
+def slow_write(delay_ms: int, fencing: str = "none") -> Cluster:
     """The holder's second write takes ``delay_ms``, and the holder crashes after sending it."""
     cluster = holder(fencing)
     cluster.run(until=145)
@@ -303,12 +302,11 @@ FIGURES = {
 }
 
 
-def write(name: str, folder: Path) -> Path:
-    """Writes the article with this name as a page in ``folder``, and returns its path."""
-    text = (TEXTS / f"{name}.md").read_text(encoding="utf-8")
-    title = text.partition("\n")[0].removeprefix("# ")
-    figures = {key: FIGURES[key].data() for key in re.findall(r'<figure id="(\w+)">', text)}
-    body = f'<main class="el-article">{MarkdownIt().render(text)}</main>'
-    path = folder / f"{name}.html"
-    write_page(path, page_of(title, [], data={"article": figures}, body=body))
-    return path
+def page(title: str, text: str) -> str:
+    """Returns the page of an article, given its text as HTML."""
+    # The words inside a figure are for those who read the Markdown.
+    figure = re.compile(r'<figure id="(\w+)">.*?</figure>')
+    figures = {key: FIGURES[key].data() for key in figure.findall(text)}
+    text = figure.sub(r'<figure id="\1"></figure>', text)
+    body = f'<main class="el-article">{text}</main>'
+    return page_of(title, [], data={"article": figures}, body=body)

@@ -1,0 +1,284 @@
+"""Builds the pages of the course kit, for ``electionlab course`` and for docs/site/conf.py.
+
+The texts are Markdown files of docs/, and the markup of the first pages is in web/. A *source* is
+a path below docs/, and an *address* is a path below the kit's top folder.
+
+A clone has no live pages, so a link in the Markdown leads to a text, and its title may give the
+address of a live page: ``[try it](playground.md "students/playground.html#nodes=4")``.
+"""
+
+from __future__ import annotations
+
+import html
+import json
+import posixpath
+import re
+import shutil
+from pathlib import Path
+from string import Template
+
+from markdown_it import MarkdownIt
+from markdown_it.token import Token
+
+from electionlab import _core
+from electionlab.classroom import articles
+from electionlab.classroom.homework import write_homework
+from electionlab.classroom.playgrounds import write_playground
+from electionlab.classroom.stories import STORIES, write_stories
+from electionlab.cluster.cluster import Cluster
+from electionlab.debugger import write_runs
+from electionlab.debugger.bundle import style
+from electionlab.debugger.page import write_page
+from electionlab.protocols.catalog import Raft
+
+_CLONE = Path(__file__).resolve().parent.parent.parent.parent
+#: The folder that holds docs/ and notebooks/. The build installs what the kit needs of them beside
+#: the engine. An editable installation has both copies, and only the clone's follows the edits.
+ROOT = _CLONE if (_CLONE / "cpp/electionlab").is_dir() else Path(_core.__file__).parent / "lib"
+DOCS = ROOT / "docs"
+_WEB = Path(__file__).parent / "web"
+
+#: For each story, what its thumbnail shows, and its idea.
+STORY_CARDS = {
+    "bully": ("Node 2 challenges the higher nodes", "The live node with the highest number leads."),
+    "ring": (
+        "A list skips the crashed node",
+        "A list collects the live nodes, and the highest leads.",
+    ),
+    "raft": (
+        "A candidate collects votes",
+        "A majority elects a leader, and replaces it after a crash.",
+    ),
+    "split_vote": (
+        "Two candidates have 2 of 4 votes each",
+        "Two candidates tie, so nobody wins the term.",
+    ),
+    "partition": (
+        "A client asks both sides of a partition",
+        "Only the leader with a majority may answer.",
+    ),
+    "paxos": ("A proposer has 2 of 3 promises", "Two proposers outbid each other until one wins."),
+    "zookeeper": (
+        "Each node watches the znode before its own",
+        "The znode with the smallest number leads.",
+    ),
+    "lease": (
+        "A write with an old token is in flight",
+        "A paused leader writes too late, and is refused.",
+    ),
+}
+#: For each article, what its thumbnail shows.
+ARTICLES = {
+    "why_random_timeouts": "Four candidates split the vote in every term",
+    "why_a_majority": "Each side of a partition has a leader",
+    "why_fencing_tokens": "The resource refuses a stale write",
+}
+#: The address of each source that becomes a page without a script.
+TEXTS = {
+    "teaching/lesson.md": "lesson.html",
+    "teaching/handout.md": "students/handout.html",
+    "guides/installation.md": "students/installation.html",
+    **{
+        f"teaching/solutions/{path.name}": f"solutions/{path.stem}.html"
+        for path in sorted(DOCS.glob("teaching/solutions/*.md"))
+    },
+}
+#: The address that takes the place of a source in a link.
+ADDRESSES = {
+    **TEXTS,
+    **{f"teaching/articles/{name}.md": f"students/{name}.html" for name in ARTICLES},
+    "teaching/stories.md": "students/index.html#stories",
+}
+
+
+def notebooks() -> list[Path]:
+    """Returns the course's notebooks, in the order of their numbers.
+
+    Raises:
+        FileNotFoundError: This installation has no notebooks.
+    """
+    found = sorted(ROOT.glob("notebooks/*.ipynb"))
+    if not found:
+        raise FileNotFoundError(f"the notebooks are missing from {ROOT}; reinstall electionlab")
+    return found
+
+
+# --- Markdown -------------------------------------------------------------------------------------
+
+
+def title_of(source: str) -> str:
+    """Returns the first heading of a text."""
+    return _first_heading((DOCS / source).read_text(encoding="utf-8"))
+
+
+def _first_heading(markdown: str) -> str:
+    return markdown.partition("\n")[0].removeprefix("# ")
+
+
+def outside_reference(source: str) -> str:
+    """Returns the Markdown that follows the text of a link to a file that the kit lacks."""
+    return f" (`{posixpath.normpath(f'docs/{source}')}` in electionlab's source)"
+
+
+def _relative(address: str, page: str) -> str:
+    """Returns the link from one address to another."""
+    folder = page[: page.rfind("/") + 1]
+    return address.removeprefix(folder) if address.startswith(folder) else f"../{address}"
+
+
+def _render(source: str) -> str:
+    """Returns a text as HTML, with the anchors that GitHub gives it and with the kit's links."""
+    markdown, page = MarkdownIt().enable("table"), ADDRESSES[source]
+    tokens = markdown.parse((DOCS / source).read_text(encoding="utf-8"))
+    for index, block in enumerate(tokens):
+        if block.type == "heading_open":
+            words = re.sub(r"[^\w -]", "", tokens[index + 1].content.lower())
+            block.attrs["id"] = words.replace(" ", "-")
+        missing = None
+        for token in block.children or ():
+            if token.type == "image":
+                name = posixpath.basename(str(token.attrs["src"]))
+                token.attrs["src"] = _relative(f"students/images/{name}", page)
+            elif token.type == "link_open":
+                missing = _retarget(token, source)
+                token.hidden = bool(missing)
+            elif token.type == "link_close" and missing:
+                token.type = "html_inline"
+                token.content = markdown.renderInline(outside_reference(missing))
+    body: str = markdown.renderer.render(tokens, markdown.options, {})
+    # The keyboard can scroll wide code and tables only if they take the focus.
+    body = body.replace("<pre>", '<pre tabindex="0">')
+    body = re.sub(r"(?s)<table>.*?</table>", r'<div class="table" tabindex="0">\g<0></div>', body)
+    # The handout's underscores become lines and gaps to write on.
+    body = re.sub(r"<p>_{4,}</p>", '<p class="line"></p>', body)
+    return re.sub(
+        r"_{4,}",
+        lambda gap: f'<span class="gap" role="img" aria-label="blank">{gap[0]}</span>',
+        body,
+    )
+
+
+def _retarget(link: Token, source: str) -> str | None:
+    """Points a link at its page in the kit. If there is none, it returns the missing source."""
+    href = str(link.attrs["href"])
+    if re.match(r"\w+:|#", href):
+        return None
+    path, mark, anchor = href.partition("#")
+    target = posixpath.normpath(posixpath.join(posixpath.dirname(source), path))
+    if "title" in link.attrs:
+        address = str(link.attrs.pop("title"))
+    elif target in ADDRESSES:
+        address = ADDRESSES[target] + mark + anchor
+    else:
+        return target
+    link.attrs["href"] = _relative(address, ADDRESSES[source])
+    return None
+
+
+# --- whole pages ----------------------------------------------------------------------------------
+
+
+def colours(*, dark: bool) -> dict[str, str]:
+    """Returns the colours of the live pages by name, so that other pages have the same look."""
+    selector = ".el-frame.el-dark" if dark else ".el-frame"
+    rule = style().partition(f"\n{selector} {{")[2].partition("}")[0]
+    return dict(re.findall(r"--el-([\w-]+): (#\w+)", rule))
+
+
+def _fill(template: Path, **values: str) -> str:
+    return Template(template.read_text(encoding="utf-8")).substitute(values)
+
+
+def _document(title: str, body: str) -> str:
+    light, dark = (
+        " ".join(f"--{name}: {value};" for name, value in colours(dark=dark).items())
+        for dark in (False, True)
+    )
+    css = (_WEB / "pages.css").read_text(encoding="utf-8")
+    title = html.escape(title)
+    return _fill(_WEB / "document.html", title=title, light=light, dark=dark, css=css, body=body)
+
+
+def first_page(template: Path, students: str, home: str = "index.html") -> str:
+    """Returns a page that opens on a live election.
+
+    Args:
+        template: The page's body. It may use ``$opening``, the lists ``$stories``, ``$articles``
+            and ``$notebooks``, and the two other arguments.
+        students: The link from this page to the students' folder, with its final slash.
+        home: Where the name in the page's header leads.
+    """
+
+    def card(address: str, name: str, title: str, alt: str, text: str = "") -> str:
+        picture = f'<img src="{students}images/{name}.png" alt="{alt}">'
+        return f'<li><a href="{students}{address}">{picture}{title}</a>{text}</li>'
+
+    def notebook(path: Path) -> str:
+        first_cell = json.loads(path.read_text(encoding="utf-8"))["cells"][0]
+        title = html.escape(_first_heading("".join(first_cell["source"])))
+        return f'<li><a href="{students}notebooks/{path.name}" download>{title}</a></li>'
+
+    body = _fill(
+        template,
+        students=students,
+        home=home,
+        opening=_fill(_WEB / "opening.html", students=students),
+        stories="\n".join(
+            card(f"stories.html#{number}", name, f"{number}. {tell().title}", *STORY_CARDS[name])
+            for number, (name, tell) in enumerate(STORIES.items(), 1)
+        ),
+        articles="\n".join(
+            card(f"{name}.html", name, title_of(f"teaching/articles/{name}.md"), alt)
+            for name, alt in ARTICLES.items()
+        ),
+        notebooks="\n".join(map(notebook, notebooks())),
+    )
+    return _document("electionlab: a laboratory for leader election", body)
+
+
+def write_article(name: str, folder: Path) -> Path:
+    """Writes one of `ARTICLES` as a page in ``folder``, and returns its path."""
+    source, path = f"teaching/articles/{name}.md", folder / f"{name}.html"
+    write_page(path, articles.page(title_of(source), _render(source)))
+    return path
+
+
+def write_pages(folder: Path, home: str | None = None) -> None:
+    """Writes all pages of the kit and their pictures, and replaces existing ones.
+
+    Args:
+        folder: The kit's top folder.
+        home: The address to which every page links back. By default, the students' pages link to
+            their own first page, and the others to the teacher's.
+    """
+
+    def home_of(page: str) -> str:
+        own = "students/index.html" if page.startswith("students/") else "index.html"
+        return _relative(home or own, page)
+
+    students = folder / "students"
+    for made in (students / "images", folder / "solutions"):
+        made.mkdir(parents=True, exist_ok=True)
+    for image in ("jupyterlite", *(f"thumbnails/{name}" for name in (*STORIES, *ARTICLES))):
+        picture = DOCS / f"images/{image}.png"
+        shutil.copyfile(picture, students / "images" / picture.name)
+
+    election = Cluster(Raft(5), seed=7)
+    election.run_until_leader(agreed=True)
+    write_runs(students / "election.html", "A live election", {"raft": election.trace})
+    write_stories(students / "stories.html")
+    write_playground(students / "playground.html")
+    write_homework(students / "homework.html")
+    for name in ARTICLES:
+        write_article(name, students)
+    for path in sorted(students.glob("*.html")):  # web/frame.js of the debugger makes the link
+        root = f'<div data-home="{home_of(f"students/{path.name}")}" id="debugger"'
+        write_page(path, path.read_text(encoding="utf-8").replace('<div id="debugger"', root, 1))
+
+    for source, page in TEXTS.items():
+        header = f'<header><a href="{home_of(page)}">electionlab</a></header>'
+        body = f'<div class="text">{header}<main>{_render(source)}</main></div>'
+        write_page(folder / page, _document(title_of(source), body))
+    for template, page in (("teacher", "index.html"), ("students", "students/index.html")):
+        text = first_page(_WEB / f"{template}.html", _relative("students/", page), home_of(page))
+        write_page(folder / page, text)
