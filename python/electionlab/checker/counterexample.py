@@ -15,6 +15,7 @@ from electionlab._core import PendingEvent, step_in_words
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
 from electionlab._util.text import counted
+from electionlab._util.timeouts import NEVER_MS
 from electionlab._util.validation import whole_number
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
@@ -29,10 +30,6 @@ if TYPE_CHECKING:
     from electionlab.debugger.widget import Debugger
     from electionlab.traces.trace import Trace
 
-#: The delay in ms of every message and timer while a run from the model checker is replayed. The
-#: delay is so long that no message arrives and no timer fires on its own. The replay can therefore
-#: trigger them in the order that the checker chose.
-NEVER_MS = 4e8
 #: The simulated time between two steps of a replayed run, in ms. The value is arbitrary, because by
 #: default the model checker only orders the steps and gives them no times.
 STEP_MS = 10.0

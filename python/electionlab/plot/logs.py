@@ -16,11 +16,13 @@ from matplotlib.patches import FancyBboxPatch, Rectangle
 from matplotlib.transforms import Affine2D, ScaledTranslation, Transform
 
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import LogEntry, Node
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import Lanes, points_of
 from electionlab.plot.sizes import Size
+from electionlab.plot.titles import capitalized, name_nodes
 from electionlab.protocols.catalog import Protocol, epoch_word
 
 Log = Sequence[LogEntry]
@@ -109,8 +111,14 @@ def plot_logs(
         )
         style.write(ax, -9, -7, note, color=_NOTE_COLOUR, **left)
     caption = f"{style.plain(name)}, seed {cluster.seed}, at {style.digits(cluster.now)} ms"
-    compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _NOT_A_MEMBER]
-    style.write_title(ax, _logs_headline(compared) if title is None else title, caption)
+    compared = {
+        node.node: log
+        for node, log, note in zip(nodes, logs, notes, strict=True)
+        if log or note != _NOT_A_MEMBER
+    }
+    if title is None:
+        title = _describe_overwritten(cluster, compared) or _logs_headline(compared)
+    style.write_title(ax, title, caption)
     return ax
 
 
@@ -121,13 +129,68 @@ def _conflicting_indexes(logs: Sequence[Log]) -> Iterator[int]:
             yield index
 
 
-def _logs_headline(logs: Sequence[Log]) -> str:
+def _name_entries(indexes: Iterable[int]) -> str:
+    """Returns a text such as "the committed entries 3 to 5"."""
+    first, *rest = sorted(set(indexes))
+    if not rest:
+        return f"the committed entry {first:,}"
+    if rest[-1] - first > len(rest):
+        return f"{len(rest) + 1:,} committed entries"
+    return f"the committed entries {first:,} {'to' if rest[1:] else 'and'} {rest[-1]:,}"
+
+
+def _describe_overwritten(cluster: Cluster, logs: Mapping[Label, Log]) -> str:
+    """Says which nodes once had committed entries and now have others, or returns ""."""
+    if not cluster.violations:
+        return ""
+    try:
+        trace = cluster.trace
+    except ValueError:  # The run is not recorded.
+        return ""
+    past, c = trace.replay(), trace._columns
+    committed: dict[int, tuple[int, str]] = {}
+    held = set()
+    # A node loses entries, or forgets that they are committed, only after its view has changed.
+    for step in np.unique(c["step"][c["kind"] == trace._row_kinds.index("view")]).tolist():
+        past.seek(max(step - 1, 0))
+        for node, log in past.logs.items():
+            held |= {(node, e.index, e.term, e.label) for e in log}
+            committed = {e.index: (e.term, e.label) for e in log if e.committed} | committed
+    lost = {}
+    for node, log in logs.items():
+        had = [index for index, entry in committed.items() if (node, index, *entry) in held]
+        now = {e.index: (e.term, e.label) for e in log if e.label}
+        # Multi-Paxos proposes the same value again in a later ballot.
+        part = slice(trace._has_ballots, None)
+        gone = [i for i in had if now.get(i, ())[part] != committed[i][part]]
+        if any(index in now and not log[index - 1].snapshot for index in gone):
+            lost[node] = gone
+    if not lost:
+        return ""
+    most = max(lost.values(), key=len)
+    nodes = [node for node in lost if lost[node] == most]
+    verb = "has" if len(nodes) == 1 else "have"
+    return capitalized(f"{name_nodes(nodes)} {verb} overwritten {_name_entries(most)}")
+
+
+def _logs_headline(by_node: Mapping[Label, Log]) -> str:
+    logs = list(by_node.values())
     if not any(logs):
         return "All logs are empty"
     last = max((e.index for log in logs for e in log if e.committed), default=0)
     committed = {0: "no entry is known to be", 1: "entry 1 is"}.get(last, f"{last:,} entries are")
     if index := next(_conflicting_indexes(logs), 0):
         return f"The logs first differ at index {index:,}; {committed} committed"
+    missing = {
+        node: frozenset(range(1, last + 1)) - {e.index for e in log if e.label or e.snapshot}
+        for node, log in by_node.items()
+    }
+    if nodes := [node for node in missing if missing[node]]:
+        is_same = len({missing[node] for node in nodes}) == 1
+        entries = _name_entries(missing[nodes[0]]) if is_same else "committed entries"
+        return capitalized(
+            f"{name_nodes(nodes)} {'lacks' if len(nodes) == 1 else 'lack'} {entries}"
+        )
     lengths = [sum(bool(e.label) for e in log) for log in logs]
     behind = sum(length < max(lengths) for length in lengths)
     state = {0: "The logs are equal", 1: "One log is behind"}.get(behind)

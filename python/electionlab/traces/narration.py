@@ -37,7 +37,6 @@ def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
     kinds = [trace._row_kinds[kind] for kind in trace._columns["kind"]]
     steps = trace._columns["step"]
     bounds = [0, *(np.flatnonzero(np.diff(steps)) + 1).tolist(), len(trace)]
-    lines = list(trace.lines())
     hidden = 0
     polls: set[object] = set()
     for first, end in itertools.pairwise(bounds):
@@ -53,14 +52,19 @@ def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
             for row in range(first, end)
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
-        for line in _merge_sends(trace, rows, lines):
-            # An indented line describes an effect of the event above it and has the same timestamp.
-            # So replace the repeated timestamp with spaces.
-            detail = _DETAIL_LINE.fullmatch(line)
-            yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
+        yield from narrate_event(trace, rows)
     if hidden:
         steps_were = "step was" if hidden == 1 else "steps were"
         yield f"{'':15}({hidden} routine {steps_were} left out: heartbeats, polls, idle timers)"
+
+
+def narrate_event(trace: Trace, rows: Iterable[int]) -> Iterator[str]:
+    """Yields the lines for the trace rows of one event."""
+    for line in _merge_sends(trace, rows):
+        # An indented line describes an effect of the event above it and has the same timestamp.
+        # So replace the repeated timestamp with spaces.
+        detail = _DETAIL_LINE.fullmatch(line)
+        yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
 
 
 def _is_routine(trace: Trace, rows: range, polls: set[object]) -> bool:
@@ -85,7 +89,7 @@ def _is_follower(trace: Trace, row: int) -> bool:
     return str(trace._roles[trace._columns["role"][row]]) == "follower"
 
 
-def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterator[str]:
+def _merge_sends(trace: Trace, rows: Iterable[int]) -> Iterator[str]:
     """Yields the text line of each given trace row.
 
     Consecutive rows that send the same message to several nodes are merged into one line.
@@ -99,7 +103,7 @@ def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterato
 
     for _, group in itertools.groupby(rows, message):
         same = list(group)
-        line = lines[same[0]]
+        line = trace._line(same[0])
         if len(same) > 1:
             peers = [trace.labels[columns["peer"][row] - 1] for row in same]
             line = f"{line.removesuffix(f'node {peers[0]}')}nodes {listed(peers)}"

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 import collections
 import json
-import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -18,6 +17,7 @@ from electionlab import _core
 from electionlab._util.optional import require
 from electionlab._util.validation import no_such
 from electionlab.traces import timeline
+from electionlab.traces import votes as voting
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -198,85 +198,15 @@ def messages(trace: Trace, kind: str | None) -> pd.DataFrame:
 
 # --- votes ----------------------------------------------------------------------------------------
 
-#: A vote as (time in ms, epoch, voter, candidate).
-_Vote = tuple[float, int, Any, Any]
-
 
 def votes(trace: Trace) -> pd.DataFrame:
     """Returns who voted for whom; see `electionlab.Trace.votes`."""
-    family = trace._declared("family")
-    if "observed" in trace.recipe:
-        raise ValueError("votes: a trace of a real system does not record votes")
-    if family not in _VOTE_READERS:
-        raise ValueError(
-            f"trace.protocol={trace.protocol!r}: votes are known only for the families "
-            f"{', '.join(_VOTE_READERS)}; trace.messages() shows what the nodes of any protocol "
-            "sent"
-        )
-    read, period = _VOTE_READERS[family]
     # A node repeats its vote if it is asked again. That is still one vote.
-    first: dict[tuple[int, Any, Any], _Vote] = {}
-    for vote in read(trace):
-        first.setdefault(vote[1:], vote)
-    types = {"time_ms": "float64", period: "int64", "voter": NODE, "candidate": NODE}
+    first: dict[tuple[int, Any, Any], Sequence[Any]] = {}
+    for vote in voting.votes(trace):
+        first.setdefault(vote[1:4], vote[:4])
+    types = {"time_ms": "float64", voting.period(trace): "int64", "voter": NODE, "candidate": NODE}
     return table(trace, list(first.values()), types)
-
-
-def _own_rows(trace: Trace, *kinds: str, messages: Sequence[str] = ()) -> Iterator[dict[str, Any]]:
-    """Yields the members' rows of some kinds, and the rows in which they send some messages.
-
-    Messages that an action has forged or duplicated are left out, because no node decided on them.
-    """
-    c, code = trace._columns, trace._row_kinds.index
-    forging = [_core.action_kinds.index(name) for name in ("send", "duplicate")]
-    forged = c["step"][(c["kind"] == code("action")) & np.isin(c["detail"], forging)]
-    sent = [place for place, name in enumerate(trace.message_kinds) if name in messages]
-    wanted = (c["kind"] == code("send")) & np.isin(c["message_kind"], sent)
-    wanted &= ~np.isin(c["step"], forged)
-    wanted |= np.isin(c["kind"], [code(kind) for kind in kinds])
-    return map(trace._row, np.flatnonzero(wanted & (c["node"] <= trace.nodes)).tolist())
-
-
-def _raft_votes(trace: Trace) -> Iterator[_Vote]:
-    learners = trace.recipe["protocol"]["options"].get("non_voters", ())
-    for row in _own_rows(trace, "start", "view", "note"):
-        at, node = row["time_ns"] / 1e6, row["node"]
-        if row["kind"] == "start":
-            # Only a warm start gives a node a leader at its start.
-            if row.get("leader") is not None and node not in learners:
-                yield math.nan, row["epoch"], node, row["leader"]
-        elif row["kind"] == "view" and row["role"] in ("candidate", "leader"):
-            yield at, row["epoch"], node, node
-        elif row.get("note") == "grants_vote":
-            yield at, row["fields"]["term"], node, row["fields"]["candidate"]
-
-
-def _paxos_votes(trace: Trace) -> Iterator[_Vote]:
-    for row in _own_rows(trace, "start", "leader", messages=("Prepare", "Promise")):
-        at, node = row["time_ns"] / 1e6, row["node"]
-        if row["kind"] == "start":
-            if row["epoch"]:
-                yield math.nan, row["epoch"], node, trace.recipe["config"]["initial_leader"]
-        elif row["kind"] == "send":
-            yield at, row["epoch"], node, node if row["message_kind"] == "Prepare" else row["peer"]
-        elif trace.nodes == 1:
-            # A lone node has nobody to send Prepare to.
-            yield at, row["epoch"], node, node
-
-
-def _zab_votes(trace: Trace) -> Iterator[_Vote]:
-    for row in _own_rows(trace, messages=("Notification",)):
-        fields = row["fields"]
-        if fields["state"] == "looking":
-            yield row["time_ns"] / 1e6, fields["round"], row["node"], fields["vote"]["leader"]
-
-
-#: For each family that a protocol may declare, how to read its votes, and within what they count.
-_VOTE_READERS = {
-    "raft": (_raft_votes, "epoch"),
-    "paxos": (_paxos_votes, "epoch"),
-    "zab": (_zab_votes, "round"),
-}
 
 
 # --- leaders --------------------------------------------------------------------------------------

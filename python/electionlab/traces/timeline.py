@@ -255,8 +255,16 @@ def _links_cut_by(action: Mapping[str, Any], cut: CutLinks, ids: Mapping[Any, in
     return cut | links if action["action"] == "cut" else cut - links
 
 
-def cut_spans(trace: Trace) -> list[CutSpan]:
-    """Returns the time spans in which links were cut, each with its set of cut links."""
+class CutChange(NamedTuple):
+    """The links that are cut from the event number ``step`` on."""
+
+    step: int
+    at_ms: float
+    links: CutLinks
+
+
+def cut_changes(trace: Trace) -> list[CutChange]:
+    """Returns the cut links at the start of a run, and after each action that may change them."""
     cutting = _core.actions_with("changes_cuts")
     cut: CutLinks = frozenset()
     ids = {label: node for node, label in enumerate(trace.labels, 1)}
@@ -265,15 +273,21 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
     for action in trace.recipe["config"].get("actions", []):
         if action.get("action") in cutting:
             cut = _links_cut_by(action, cut, ids)
-    changes: list[tuple[float, CutLinks]] = [(0.0, cut)]
+    changes, c = [CutChange(0, 0.0, cut)], trace._columns
     for row in _rows_of_kinds(trace, "action").tolist():
         done = trace._action(row)
         if done is not None and done["action"] in cutting:
             cut = _links_cut_by(done, cut, ids)
-            changes.append((trace._columns["time_ns"][row] / 1e6, cut))
-    ends = [at for at, _ in changes[1:]] + [trace.end_ms]
+            changes.append(CutChange(int(c["step"][row]), c["time_ns"][row] / 1e6, cut))
+    return changes
+
+
+def cut_spans(trace: Trace) -> list[CutSpan]:
+    """Returns the time spans in which links were cut, each with its set of cut links."""
+    changes = cut_changes(trace)
+    ends = [change.at_ms for change in changes[1:]] + [trace.end_ms]
     spans: list[CutSpan] = []
-    for (at, links), end in zip(changes, ends, strict=True):
+    for (_, at, links), end in zip(changes, ends, strict=True):
         if not links or end <= at:
             continue
         if spans and spans[-1].end_ms == at and spans[-1].links == links:

@@ -1,0 +1,30 @@
+"""Declares which timers are timeouts. The plots and the live page both draw these."""
+
+#: The timeouts of each built-in protocol that has timers, by the protocol's base name. A timeout
+#: ends a wait for other nodes. The remaining timers only pace a node's own work, such as its
+#: heartbeats. If a protocol is not listed, nothing tells its timers apart, so all of them count.
+TIMEOUTS: dict[str, tuple[str, ...]] = {
+    "bully": ("leader", "answer", "coordinator"),
+    "etcd_recipe": ("deadline",),
+    "flood_max": (),
+    "garcia_molina": ("answer", "timeout"),
+    "heartbeat_election": ("suspect",),
+    "invitation": ("step", "timeout"),
+    "kubernetes_lease": ("deadline",),
+    "lease": ("expiry",),
+    "multi_paxos": ("patience",),
+    "omega": ("silence",),
+    "paxos": ("propose", "backoff", "round"),
+    "raft": ("election",),
+    "raft_log": ("election",),
+    "ring": ("leader", "ack", "round"),
+    "swim": ("ack", "suspicion"),
+    "viewstamped": ("silence", "view_change"),
+    "zab": ("finalize", "read", "phase"),
+    "zk_lock": ("silence", "fence"),
+    "zk_recipe": ("silence",),
+}
+
+#: In a run of the model checker, every message and timer is late by this many milliseconds, so
+#: that nothing happens unless a step of the run says so.
+NEVER_MS = 4e8

@@ -1,0 +1,260 @@
+"""Plots the time that each node's timeouts have left, above the bars of its roles."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+from collections.abc import Iterable, Sequence
+
+from matplotlib.artist import Artist
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection, PolyCollection
+from matplotlib.colors import to_rgba
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
+
+from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label, NamesNode
+from electionlab._util.text import listed
+from electionlab._util.timeouts import NEVER_MS
+from electionlab.plot import sizes, style
+from electionlab.plot.lanes import (
+    Lanes,
+    draw_axes,
+    draw_bars,
+    draw_cuts,
+    draw_marks,
+    draw_split_brain,
+    make_lanes,
+    new_axes,
+    room_of,
+    write_headline,
+    write_names,
+)
+from electionlab.plot.layout import lower_legend
+from electionlab.plot.room import LINE, Room, width_of
+from electionlab.plot.sizes import Size
+from electionlab.plot.titles import capitalized, faults_of, format_ms
+from electionlab.traces import timeline
+from electionlab.traces.timeouts import Timeout, timeouts
+from electionlab.traces.trace import Trace
+
+# As fractions of a lane: the height of the longest timeout, and where the role's bar ends.
+_HEIGHT, _BASE = 0.58, style.ROLES["leader"].height / 2
+_COLOURS = ("#3F7FBF", "#2A9078", "#AA5C9A", "#8A7A1E")
+_EXPIRY = style.ROLES["candidate"].text
+# A node with more expiries than this gets no labels for them.
+_MAX_LABELS = 4
+
+Entries = list[tuple[Artist, str]]
+
+
+@explained
+@sizes.sized
+def plot_timeouts(
+    trace: Trace,
+    *,
+    ax: Axes | None = None,
+    start_ms: float | None = None,
+    end_ms: float | None = None,
+    nodes: Iterable[Label | NamesNode] | None = None,
+    title: str | None = None,
+    size: Size | None = None,
+) -> Axes:
+    """Draws how each node's timeouts run down, are reset and expire.
+
+    The height of the shade above a node is the time that its timeout has left, on one scale for
+    all nodes. It jumps up when a heartbeat resets the timeout, and ends in a dot when the timeout
+    expires. The bars and the red marks are those of `plot_roles`. If a timeout is still running
+    at the end, a dashed line leads to the time at which it is due.
+
+    All times are simulated times, so a node with a slow clock has a longer timeout. A timeout also
+    runs out during a pause, although its node can react only afterwards. Timers that only pace a
+    node's work, such as its heartbeats, are left out, unless the protocol is your own. The lane of
+    a service shows its view of the lease, or of the session that is first in its queue.
+
+    Args:
+        trace: The run to draw.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        start_ms: The first time to show. By default, the start of the run.
+        end_ms: The last time to show. By default, the axis goes on until all timeouts are due.
+        nodes: The members and services to draw, from top to bottom. By default, all of them, and
+            a ring or a line in its order.
+        title: The title. By default, it says who times out first.
+
+    Returns:
+        The axes, with time in ms on x and one lane per node.
+
+    Raises:
+        ValueError: A time or a node is out of range, or the range has more than 50,000 events. Or
+            the protocol has no timeouts, or the trace is read-only or from the model checker.
+    """
+    lanes = make_lanes(trace, start_ms, end_ms, nodes)
+    found = timeouts(trace, lanes.nodes, lanes.start_ms, lanes.end_ms)
+    longest = max((t.due_ms - t.start_ms for t in found), default=0.0) or 1.0
+    if longest >= NEVER_MS:
+        raise ValueError(
+            "trace: must be a simulated run, because the timers in a run of the model checker "
+            "fire when the checker chooses; trace.plot() shows the order of its steps"
+        )
+    right = _right_end(lanes, found) if end_ms is None else lanes.end_ms
+    lanes = dataclasses.replace(lanes, end_ms=right, headroom=0.28)
+    ax = new_axes(ax, lanes, 0.72 if len(lanes.nodes) <= 12 else 0.4)
+    draw_axes(ax, lanes)
+    names = draw_marks(ax, lanes) + draw_bars(ax, lanes)
+    draw_cuts(ax, lanes)
+    draw_split_brain(ax, lanes)
+    slopes = _Slopes(ax, lanes, found, longest)
+    entries = slopes.draw_shades() + slopes.draw_resets() + slopes.draw_ends()
+    room = room_of(ax)
+    slopes.write_labels(room)
+    write_names(room, names)
+    style.show_legend(ax, entries, columns=4)
+    lower_legend(ax)
+    notes = [f"the highest shade means {format_ms(longest)} left"] if found else []
+    write_headline(ax, lanes, *notes, title=_headline(lanes, found) if title is None else title)
+    return ax
+
+
+def _right_end(lanes: Lanes, found: Sequence[Timeout]) -> float:
+    """Returns an end of the axis that shows when the running timeouts are due."""
+    due = [t.due_ms for t in found if t.ending == "running"]
+    return max([lanes.end_ms, *(at + 0.03 * (at - lanes.start_ms) for at in due)])
+
+
+@dataclasses.dataclass(frozen=True)
+class _Slopes:
+    """Draws each timeout as a slope that reaches its lane at the time at which it is due."""
+
+    ax: Axes
+    lanes: Lanes
+    found: Sequence[Timeout]
+    longest_ms: float
+
+    def point(self, timeout: Timeout, at_ms: float) -> tuple[float, float]:
+        """Returns the point of a slope at a time."""
+        left = (timeout.due_ms - at_ms) / self.longest_ms
+        return at_ms, self.lanes.y(timeout.node) - _BASE - _HEIGHT * left
+
+    def draw_shades(self) -> Entries:
+        """Draws the slopes and shades, with one colour for each kind of timeout."""
+        entries: Entries = []
+        for number, name in enumerate(dict.fromkeys(t.name for t in self.found)):
+            colour, shapes = _COLOURS[number % len(_COLOURS)], []
+            for t in (t for t in self.found if t.name == name):
+                base = self.point(t, t.due_ms)[1]
+                slope = self.point(t, t.start_ms), self.point(t, t.end_ms)
+                shapes.append([(t.start_ms, base), *slope, (t.end_ms, base)])
+            fill = to_rgba(colour, 0.22)
+            shades = PolyCollection(shapes, facecolors=[fill], linewidths=0, gid="time-left")
+            lines = LineCollection([s[1:3] for s in shapes], colors=colour, linewidths=1.3)
+            for collection in (shades, lines):
+                self.ax.add_collection(collection, autolim=False)
+            entries.append((Patch(fc=fill, ec=colour), f"{style.plain(name)}: time left"))
+        return entries
+
+    def draw_resets(self) -> Entries:
+        """Draws a stroke wherever a timeout is reset, and names the messages that do so."""
+        trace = self.lanes.trace
+        resets = [t for t in self.found if t.ending == "reset"]
+        begun = {(t.node, t.name, t.start_ms): t for t in self.found}
+        strokes = []
+        for t in resets:
+            both = t, begun.get((t.node, t.name, t.end_ms), t)
+            top = min(self.point(one, t.end_ms) for one in both)
+            strokes.append([(t.end_ms, self.point(t, t.due_ms)[1]), top])
+        width = min(0.7, 40 * len(self.lanes.nodes) / max(len(resets), 1))
+        lines = LineCollection(strokes, colors=style.SOFT_INK, linewidths=width, gid="reset")
+        self.ax.add_collection(lines, autolim=False)
+        kinds, names = trace._columns["message_kind"], trace.message_kinds
+        causes = collections.Counter(
+            style.plain(names[kinds[t.reset_by]]) if t.reset_by >= 0 else "the node" for t in resets
+        )
+        said = [cause for cause, _ in causes.most_common()]
+        text = listed(said if len(said) <= 2 else [said[0], "others"], "or")
+        key = Line2D([], [], color=style.SOFT_INK, linestyle="", marker="|", markersize=9)
+        return [(key, f"reset by {text}")] if resets else []
+
+    def draw_ends(self) -> Entries:
+        """Marks the expiries, and continues the running timeouts beyond the end of the run."""
+        ax, end_ms = self.ax, self.lanes.trace.end_ms
+        entries: Entries = []
+        expired = [self.point(t, t.end_ms) for t in self.found if t.ending == "expired"]
+        running = [t for t in self.found if t.ending == "running"]
+        due = [self.point(t, t.due_ms) for t in running if self.lanes.shows(t.due_ms)]
+        for places, fill, name in ((expired, _EXPIRY, "expires"), (due, "#FFFFFF", "due")):
+            if places:
+                x, y = zip(*places, strict=True)
+                dots = ax.scatter(x, y, s=28, facecolors=fill, edgecolors=_EXPIRY, zorder=6)
+                dots.set(gid=f"mark-{name}", clip_on=False)
+                entries.append((dots, "due, unless it is reset" if places is due else name))
+        if self.lanes.end_ms > end_ms:
+            rest = [[self.point(t, t.end_ms), self.point(t, t.due_ms)] for t in running]
+            lines = LineCollection(rest, colors=style.GREY, linestyles="--", linewidths=0.9)
+            ax.add_collection(lines, autolim=False)
+            future = ax.axvspan(end_ms, self.lanes.end_ms, color="#F3F4F6", linewidth=0, zorder=-1)
+            entries.append((future, "after the end of the run"))
+        return entries
+
+    def write_labels(self, room: Room) -> None:
+        """Writes the times of expiries, and what was left of a long wait that was cut short."""
+        for t in self.found:
+            end_ms = t.due_ms if t.ending == "running" else t.end_ms
+            start, end = room.points([self.point(t, t.start_ms), self.point(t, end_ms)])
+            room.take_line(start, end, LINE)
+        for node in self.lanes.nodes:
+            own = [t for t in self.found if t.node == node]
+            expired = [t for t in own if t.ending == "expired"]
+            for t in expired if len(expired) <= _MAX_LABELS else []:
+                self._label(room, t, t.end_ms, f"at {format_ms(t.end_ms)}", _EXPIRY)
+            for t in own:
+                if t.ending == "running" and self.lanes.shows(t.due_ms):
+                    self._label(room, t, t.due_ms, f"due at {format_ms(t.due_ms)}", style.SOFT_INK)
+            cut = [t for t in own if t.ending in ("reset", "stopped")]
+            cut = [t for t in cut if t.end_ms - t.start_ms > t.due_ms - t.end_ms]
+            for t in sorted(cut, key=lambda t: t.due_ms - t.end_ms)[:1]:
+                text = f"{format_ms(t.due_ms - t.end_ms)} left"
+                self._label(room, t, t.end_ms, text, style.SOFT_INK)
+
+    def _label(self, room: Room, timeout: Timeout, at_ms: float, text: str, colour: str) -> None:
+        ((x, y),), aside = room.points([self.point(timeout, at_ms)]), width_of(text) / 2 + 3
+        places = [(x + dx, y + dy, 0.0) for dx in (-aside, aside) for dy in (11, 14, 18)]
+        if timeout.ending == "running":
+            places = [(x + aside + 5, y, 0.0), (x - aside + 8, y - 11, 0.0), *places]
+        room.write(text, places, crossing=1, color=colour, gid="timeout-label")
+
+
+def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
+    """Says who times out first after the first fault, and who leads next."""
+    trace = lanes.trace
+    faults = faults_of(trace, lanes.start_ms, lanes.end_ms)[:1]
+    since = faults[0][0] if faults else lanes.start_ms
+    names = timeline.actor_names(trace)
+    expired = [t for t in found if t.ending == "expired" and t.end_ms >= since]
+    running = [t for t in found if t.ending == "running"]
+
+    def first(among: Sequence[Timeout], one: str, several: str) -> str:
+        times = [t.end_ms if among is expired else t.due_ms for t in among]
+        at_ms = min(times)
+        nodes = {t.node for t, at in zip(among, times, strict=True) if at == at_ms}
+        if len(nodes) > 1:
+            return f"{len(nodes)} nodes {several} together at {format_ms(at_ms)}"
+        (node,) = nodes
+        return (
+            f"{'the ' * (node > trace.nodes)}{names[node - 1]} {one} first, at {format_ms(at_ms)}"
+        )
+
+    if expired:
+        state = first(expired, "times out", "time out")
+    elif running and not any(t.ending == "reset" and t.start_ms > since for t in found):
+        state = first(running, "is due to time out", "are due to time out")
+    else:
+        state = "no timeout expires" + " after that" * bool(faults)
+    if len(lanes.nodes) < trace.nodes:
+        state = f"of the nodes shown, {state}"
+    parts = [*(f"{what} at {format_ms(at)}" for at, what in faults), state]
+    after = min((t.end_ms for t in expired), default=lanes.end_ms)
+    for reign in [r for r in timeline.reigns(trace) if after <= r.start_ms <= lanes.end_ms][:1]:
+        parts.append(f"{names[reign.node - 1]} leads at {format_ms(reign.start_ms)}")
+    return capitalized("; ".join(parts))
