@@ -8,8 +8,10 @@ const globals = require("globals");
 module.exports = [
     js.configs.recommended,
     {
-        // bundle.py defines TERM_COLOURS from the palette of the plots.
-        languageOptions: { globals: { ...globals.browser, TERM_COLOURS: "readonly" } },
+        // bundle.py defines these constants, which the plots use too.
+        languageOptions: {
+            globals: { ...globals.browser, TERM_COLOURS: "readonly", TIMEOUTS: "readonly" },
+        },
         plugins: { import: importPlugin },
         rules: {
             "import/named": "error",

@@ -121,13 +121,12 @@ def write_docs(browser: Any) -> None:
 
 def write_readme(browser: Any) -> None:
     """The README's picture of the live page: the election after a leader's crash."""
-    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster = el.Cluster(el.Raft(5), seed=3)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(140)
     cluster.crash("leader")
     cluster.run_until_new_leader()
-    moment_ms = cluster.now - 0.5  # the deciding vote is in flight
-    cluster.run_for(60)
+    moment_ms = cluster.now - 4  # the votes are in flight
     view = {"width": 1100, "height": 620}
     with (
         tempfile.TemporaryDirectory() as folder,

@@ -63,7 +63,7 @@ const shown = () => [view.about.members === 1 ? ".one-node" : "",
 // Lists the words and labels that leave the picture, cover others, or pass through a box.
 function overlaps() {
     const frame = view.ring.svg.getBoundingClientRect(), found = [];
-    if (view.ring.flying.size !== document.querySelectorAll(".el-ways [d]").length) {
+    if (view.ring.flying.size !== document.querySelectorAll(".el-ways .el-arrow[d]").length) {
         found.push("a message has no arrow");
     }
     for (const message of visible(".el-message")) {
@@ -255,6 +255,23 @@ def test_a_stale_write_is_reported_if_it_is_accepted(reader: Reader, fencing: An
     reader.open(cluster)
     reader.captions()
     assert any("stale write" in line for line in reader.standings) == (fencing == "none")
+
+
+def test_a_teachers_sentence_waits_for_its_event(reader: Reader) -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run_until_leader()
+    reader.open(cluster, {"We have a winner.": cluster.event_count})
+    shown = [line for _, line, text in json.loads(reader.do("frames")) if "winner" in text]
+    assert shown
+    assert not any("Nobody leads" in line for line in shown)
+
+
+def test_a_leader_that_is_cut_off_is_not_said_to_keep_leading(reader: Reader) -> None:
+    story = STORIES["lease"]()
+    reader.open(story.trace.replay(), story.sentences)
+    reader.do("goTo", [0, 0.999, 0])
+    reader.do("act", {"action": "partition", "groups": [[2], [1, 3, 4]]})
+    assert not any("Node 2 keeps leading" in text for text in reader.captions())
 
 
 def test_the_restart_in_the_lesson_is_told_as_it_happens(reader: Reader) -> None:

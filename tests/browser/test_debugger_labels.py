@@ -63,7 +63,7 @@ def test_a_saved_page_shows_labels_acts_on_them_and_saves_a_trace_that_python_lo
     with Watched(browser) as watched:
         page = watched.page
         page.goto(f"{path.as_uri()}#event={cluster.event_count}")
-        expect_text(page, ".el-standing", f"Node {leader} leads")
+        expect_text(page, ".el-standing", f"{leader} leads")
         expect(page.get_by_text("is a replay")).to_have_count(0)
         expect_role(page, id_of(cluster, one), f"node {one}, follower, follows {leader},")
         assert len(set(page.locator(".el-lane").all_text_contents())) == 3
@@ -103,8 +103,12 @@ def test_the_simple_view_tells_the_run_with_labels_and_crashes_the_clicked_node(
     with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         watched.show(Session(cluster), view="simple")
         page = watched.page
-        skip_to(page, f"Node {ahead.leader} is the first to time out")
-        skip_to(page, f"Every live node follows node {ahead.leader}.")
+        word = "" if str(ahead.leader)[:2].isalpha() else "node "
+        skip_to(page, f"{word.title()}{ahead.leader} is the first to time out")
+        skip_to(page, f"Every live node follows {word}{ahead.leader}.")
+        if kind == "names":
+            expect(page.locator(".el-standing b")).to_have_text(f"{ahead.leader} leads.")
+            assert set(page.locator(".el-lane-names span").all_inner_texts()) == set(NAMES)
         assert len(set(page.locator(".el-name").all_text_contents())) == 3
         for name in page.locator(".el-name").all():
             assert name.evaluate("(text) => text.getBBox().width") < 64  # the width of a node

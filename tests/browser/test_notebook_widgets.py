@@ -92,3 +92,8 @@ def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_
         expect(nodes).to_have_count(9)
         page.locator(".el-playground").scroll_into_view_if_needed()
         watched.screenshot("notebook-playground")
+        page.set_viewport_size({"width": 1280, "height": 720})
+        page.click(".el-run-many")
+        page.locator(".el-playground").evaluate("(x) => x.scrollIntoView({ block: 'center' })")
+        for part in (".el-panel", ".el-bars", ".el-foot"):
+            expect(page.locator(part)).to_be_in_viewport(ratio=0.99)

@@ -223,6 +223,15 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen:
         assert not watched.errors
 
 
+def test_an_address_can_show_one_story_without_the_others(browser: Any, stories: Path) -> None:
+    with Watched(browser, reduced_motion="reduce") as watched:
+        page = watched.page
+        page.goto(f"{stories.as_uri()}#only=2")
+        expect_caption(page, "These nodes form a ring.")
+        expect(page.locator(".el-chapters")).to_have_count(0)
+        page.wait_for_url("**#only=2&at=0")
+
+
 def test_undo_survives_a_look_at_the_full_view(browser: Any, stories: Path) -> None:
     with Watched(browser) as watched:
         page = watched.page
@@ -240,6 +249,8 @@ EAGER_TIMERS = "{ const every = setInterval; window.setInterval = (task) => ever
 #: Clicks without leaving the page any time in between.
 CLICK_ALL = """(selectors) => selectors.forEach((selector) =>
     document.querySelector(selector).dispatchEvent(new MouseEvent("click", { bubbles: true })))"""
+CHOOSE_ALL = """(menu, values) => values.forEach((value) =>
+    Object.assign(menu, { value }).dispatchEvent(new Event("change")))"""
 
 
 @pytest.mark.parametrize("kind", ["stories", "playground", "homework"])
@@ -277,8 +288,7 @@ def test_a_slow_device_loses_no_action_and_raises_no_alert(
             page.evaluate(CLICK_ALL, [".el-less"])
             for _ in range(2):
                 chapters = chance.sample(range(2, 9), 2)
-                buttons = [f"[aria-label^='Chapter {n}']" for n in chapters]
-                page.evaluate(CLICK_ALL, buttons)
+                page.locator(".el-chapters").evaluate(CHOOSE_ALL, [n - 1 for n in chapters])
                 page.wait_for_function("(n) => location.hash[1] == n", arg=chapters[-1])
                 page.evaluate(CLICK_ALL, [".el-pause-node", "[data-node='2']"])
                 expect_role(page, 2, "paused")

@@ -210,9 +210,9 @@ def test_in_every_story_a_node_can_be_crashed_and_the_crash_undone(
         page.goto(path.as_uri())
         page.wait_for_selector(".el-caption:not(:empty)")
         # The first chapter comes last, so that every click changes the title.
-        for chapter in reversed(page.locator(".el-chapter").all()):
-            chapter.click()
-            expect(page.locator("h2")).to_have_text(chapter.get_attribute("title"))
+        for chapter in reversed(page.locator(".el-chapters option").all_inner_texts()):
+            page.select_option(".el-chapters", label=chapter)
+            expect(page.locator("h2")).to_have_text(chapter.partition(". ")[2])
             expect_text(page, ".el-hint", re.compile("^Click a node"))
             page.click(".el-skip")
             page.click(".el-skip")

@@ -241,6 +241,7 @@ def partition() -> Story:
     """The story of two leaders in a partition, where only the one with a majority may answer."""
     cluster = Cluster(catalog.Raft(5), seed=3)
     cluster.run_until_leader(agreed=True)
+    agreed = cluster.event_count
     cluster.run_for(60)
     old = int(cluster.leader or 0)
     friend = old % 5 + 1
@@ -264,7 +265,8 @@ def partition() -> Story:
     answer = rows.find("note", node=new, note="answers_queued_reads")
     down = rows.find("view", node=old, role="follower")
     sentences = [
-        (f"Node {old} wins term 1, and then every node follows it.", split - 1),
+        ("Five computers elect a leader. Later, their network will split.", 0),
+        (f"Node {old} leads term 1, and every node follows it.", agreed),
         (f"The network splits. Node {old} still leads, but it reaches only node {friend}.", split),
         (
             f"Node {candidate['node']} hears no heartbeat, so it asks for votes in term 2.",

@@ -14,6 +14,8 @@ export class About {
         this.labelWord = this.labels.slice(0, this.members).every((label) => /^-?\d+$/.test(label))
             ? "number" : "name";
         this.shortened = new Map();
+        this.timeouts = new Map(Object.entries(TIMEOUTS))
+            .get(this.protocol.replace(/_with_workload$/, ""));
     }
 
     label(n) {
@@ -44,6 +46,26 @@ export class About {
             this.shortened.set(most, cut(from % longest));
         }
         return this.shortened.get(most)[n - 1];
+    }
+
+    // The name of a lane. That of a service is the last word of its kind, such as "manager".
+    laneName(n, most) {
+        return n > this.members ? this.kinds[n - 1].split(" ").at(-1) : this.shortName(n, most);
+    }
+
+    // Turns "Node alice leads" into "alice leads". A number or a single letter keeps its "node".
+    byName(text) {
+        const names = this.labels.filter((label) => /^\p{L}./u.test(label));
+        return text.replace(/\b[Nn]odes? /g, (word, at) => {
+            const rest = text.slice(at + word.length);
+            return names.some((name) => rest.startsWith(name) &&
+                !/^\p{L}/u.test(rest.slice(name.length))) ? "" : word;
+        });
+    }
+
+    // Whether a timer, such as "suspect about 2", is a timeout. _util/timeouts.py declares that.
+    isTimeout(timer) {
+        return this.timeouts?.includes(timer.split(" ")[0]) ?? true;
     }
 
     // Whether the topology has a link between two nodes. A service is linked to every node.

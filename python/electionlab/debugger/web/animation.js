@@ -7,7 +7,7 @@
 
 import { configurationOf, isJoint, membershipOf, votersOf } from "./cells.js";
 import { FAR_MS, bisect, clip, patched } from "./elements.js";
-import { isRoutine } from "./marks.js";
+import { isRoutine, runsOut } from "./marks.js";
 import { sentencesOf } from "./sentences.js";
 
 // Seconds of animation per simulated millisecond, if a message takes TYPICAL_FLIGHT_MS to arrive.
@@ -15,10 +15,7 @@ const PACE = { silence: 0.0135, routine: 0.045, election: 0.25 };
 const TYPICAL_FLIGHT_MS = 7.5;
 const MAX_WAIT = 15; // the most seconds between two sentences of a recorded run
 const readingTime = (text) => Math.max(2.5, 0.8 + text.split(/\s+/).length / 3.6);
-// Periodic timers. They are not timeouts, so the ring shows no countdown for them.
-const PERIODIC = new Set(["heartbeat", "retry", "ask", "beat", "ping", "tick", "alive", "period",
-    "keep_alive", "notification", "poll", "observe", "transfer", "round"]);
-export const isTimeout = (timer) => !PERIODIC.has(timer.split(" ")[0]);
+const LOST_AT = 0.42; // the share of its path that a message covers if the network loses it
 
 export class RunAnimation {
     constructor(about, bookmarks, freeFrom) {
@@ -80,7 +77,7 @@ export class RunAnimation {
         this.cuts = [];
         this.reads = [];
         this.waits = new Map(); // the longest duration of each timer on any node
-        const due = new Map(), flights = [];
+        const due = new Map(), sends = new Map(), flights = [];
         let before = null;
         for (const state of this.states) {
             if (String(state.cuts) !== String(before?.cuts ?? "")) {
@@ -116,10 +113,15 @@ export class RunAnimation {
             if (row.kind === "deliver" && sign !== "ask") {
                 this.heard[row.node].push({ at, from: row.peer, sign });
             }
+            if (row.kind === "send") sends.set(row.message, row);
             if (row.kind === "drop") {
-                const sent = row.other_ns === undefined ? at : row.other_ns / 1e6;
+                // A message that is lost as it is sent has no time of arrival.
+                const send = sends.get(row.message) ?? { ...row, other_ns: row.time_ns };
+                const sent = send.time_ns / 1e6, hasFlown = send.other_ns >= 0;
                 this.lost.push({ key: `lost ${row.step} ${row.message}`, from: row.peer,
-                    to: row.node, sign, label, sent, at, number: row.message });
+                    to: row.node, sign, label, sent, at, number: row.message, event: row.step,
+                    isLost: true, isCut: row.reason === "cut", hasFlown,
+                    ends: hasFlown ? covered(sent, send.other_ns / 1e6, at) : LOST_AT });
             }
         }
         this.outages = this.findOutages();
@@ -165,14 +167,49 @@ export class RunAnimation {
         const roles = this.roles[n];
         const since = roles[Math.max(bisect(roles.length, (i) => roles[i].at > t) - 1, 0)].at;
         const role = node.role === "down" && `start${n}` in state.pending ? "absent" : node.role;
-        let left = 0, soonest = Infinity;
-        for (const [timer, due] of Object.entries(node.timers)) {
-            if (!isTimeout(timer) || due - t > FAR_MS || due >= soonest) continue;
-            soonest = due;
-            left = clip((due - t) / this.waits.get(timer), 0, 1);
-        }
+        const timeout = this.timeoutOf(n, state);
+        const left = timeout ? clip((timeout.due - t) / timeout.total, 0, 1) : 0;
         return { role, since, left, node, tally: this.tallyAt(n, node, since, t),
             membership: membershipOf(n, state, this.about) };
+    }
+
+    // Returns when a node's next timeout is `due` and its longest duration, if it has one. A lease
+    // comes first. A service with a queue counts down the session of the first in line.
+    timeoutOf(n, { now, nodes: { [n]: { role, values = [], timers } } }) {
+        const lease = values.map((value) => value.items?.[0] ?? value).find(runsOut);
+        // Where a service decides, the timers of those who wait for it say little.
+        const isIdle = this.about.quorum_kind === "service" && role !== "leader";
+        const all = lease ? [{ due: lease.until_ms, total: lease.total_ms }]
+            : Object.entries(n > this.about.members || isIdle ? {} : timers)
+                .filter(([timer]) => this.about.isTimeout(timer))
+                .map(([timer, due]) => ({ due, total: this.waits.get(timer) }));
+        return all.filter(({ due, total }) => due - now <= FAR_MS && total > 0)
+            .sort((a, b) => a.due - b.due)[0];
+    }
+
+    // Returns each timeout of a node, `from` its start `to` the time when it is reset or runs out.
+    timeoutsOf(n) {
+        const found = [], isSame = (a, b) => Math.abs(a - b) < 1e-6;
+        let running = null;
+        this.states.forEach((state, i) => {
+            if (state.nodes[n] === this.states[i - 1]?.nodes[n]) return;
+            const next = this.timeoutOf(n, state), { now } = state;
+            if (isSame(next?.due, running?.due)) return;
+            if (running && !isSame(now, running.due)) running.to = Math.min(running.to, now);
+            running = next && { ...next, from: now, to: Math.min(next.due, this.to + 1e-6) };
+            if (running) found.push(running);
+        });
+        return found.filter(({ from, to }) => to > from);
+    }
+
+    // Returns the restarts, each with the time `from` which its node was down. That may be no time.
+    restarts() {
+        return this.rows.filter((row) => row.action === "restart" && row.node).map((row) => {
+            const at = row.time_ns / 1e6, { node } = row;
+            const crash = this.rows.findLast((other) => other.step < row.step &&
+                other.node === node && ["crash", "restart"].includes(other.action));
+            return { node, at, from: crash?.action === "crash" ? crash.time_ns / 1e6 : at };
+        });
     }
 
     // Returns how many voters are for and against a node, or null if it does not count them. A
@@ -218,23 +255,22 @@ export class RunAnimation {
         });
     }
 
-    // Returns the visible messages. `share` is the fraction of its path that a message has covered.
+    // Returns the visible messages. `share` is the fraction of its path that a message has covered,
+    // and a lost one `ends` at such a fraction. If its link `isCut`, the wall stops it instead.
     messagesAt(t, s) {
-        const found = [];
-        for (const [key, p] of Object.entries(this.stateAt(t).pending)) {
+        const found = [], { pending, cuts } = this.stateAt(t), cut = new Set(cuts);
+        for (const [key, p] of Object.entries(pending)) {
             if (p.kind !== "message" || p.at === null) continue;
-            const share = p.at > p.sent ? clip((t - p.sent) / (p.at - p.sent), 0, 1) : 1;
             found.push({ key, from: p.peer, to: p.node, sign: p.sign ?? "ask", label: p.label,
-                sent: p.sent, number: p.message, share, faded: 0 });
+                sent: p.sent, number: p.message, share: covered(p.sent, p.at, t), faded: 0,
+                isCut: cut.has(`${p.peer} ${p.node}`) });
         }
         for (const lost of this.lost) {
-            // A message that is dropped when it is sent appears briefly, and fades before it is
-            // halfway.
-            const { sent, at } = lost, end = at > sent ? at : at + 0.8 * this.flight;
+            // A message that is lost as it is sent flies for a moment, so that the reader sees it.
+            const { at, hasFlown } = lost, end = hasFlown ? at : at + this.flight;
             if (t < at || t - end > 100 * this.flight) continue;
-            const late = clip((s - this.secondsAt(end)) / 0.5, 0, 1);
-            if (late < 1) found.push({ ...lost, faded: late, share: at > sent ? 1
-                : (0.42 * Math.min(t - at, end - at)) / (end - at) });
+            const faded = clip((s - this.secondsAt(end)) / 0.5, 0, 1);
+            if (faded < 1) found.push({ ...lost, faded, share: covered(at, end, t) });
         }
         return found;
     }
@@ -340,6 +376,9 @@ export class RunAnimation {
         return found.filter(({ from, to }) => to > from).sort((a, b) => a.from - b.from);
     }
 }
+
+// How much of a period has passed at the time t, from 0 to 1.
+const covered = (from, to, t) => (to > from ? clip((t - from) / (to - from), 0, 1) : 1);
 
 const ease = (x) => {
     const y = clip(x, 0, 1);

@@ -1,9 +1,11 @@
 // The key to the signs of the picture. It lists only those that occur in the run.
 
-import { isTimeout } from "./animation.js";
 import { clear, draw, make } from "./elements.js";
+import { sampleTimeouts } from "./lanes.js";
 import { NODE } from "./layout.js";
-import { CRASH_MARK, arc, drawClient, drawSeats, drawSign, isRoutine, runsOut } from "./marks.js";
+import {
+    CRASH_MARK, arc, drawClient, drawLoss, drawSeats, drawSign, isRoutine, runsOut,
+} from "./marks.js";
 
 const MEANINGS = {
     ask: "A request", yes: "An answer that agrees", no: "An answer that refuses",
@@ -12,7 +14,7 @@ const MEANINGS = {
 };
 
 // Returns the key as an element.
-export function keyOf({ about, rows, states, reads, waits }) {
+export function keyOf({ about, rows, states, reads, waits, lost }, hasTimeline = false) {
     const nodes = [...new Set(states.flatMap((state) => Object.values(state.nodes)))];
     const values = nodes.flatMap((node) => node.values ?? []);
     const items = values.flatMap((value) => value.items ?? []);
@@ -32,8 +34,9 @@ export function keyOf({ about, rows, states, reads, waits }) {
     add(has("candidate") && !counts, "A node that is in an election", disc("candidate el-plain"));
     add(counts, "One segment for each voter. The notch marks how many are needed.",
         disc("candidate", ...drawSeats(NODE.votes, { voters: 5, yes: 2, no: 0, needed: 3 })));
-    add(!isServed && [...waits.keys()].some(isTimeout), "The time until the node times out",
-        disc("follower", ring("el-timer")));
+    const timesOut = [...waits.keys()].some((timer) => about.isTimeout(timer));
+    add(!isServed && timesOut, about.timeouts ? "The time until the node times out"
+        : "The time until the node's next timer fires", disc("follower", ring("el-timer")));
     add(nodes.some((node) => node.role !== "service" && node.values?.some(runsOut)),
         "The time that its lease has left", disc("follower", ring("el-timer el-lease")));
     add(true, "A crashed node", disc("down", ...path("el-badge", CRASH_MARK)));
@@ -42,6 +45,8 @@ export function keyOf({ about, rows, states, reads, waits }) {
     add([...items, ...values].some(runsOut) && isServed, items.length
         ? "The time until the service gives up on a silent node" : "The time until the lease ends",
     [bar("el-used", 56), bar("el-remaining", 38)], small);
+    add(hasTimeline && timesOut, "A timeout on the timeline. It jumps up when it is reset, and " +
+        "runs out at the dot.", [sampleTimeouts()], small);
     add(items.some((item) => item.watchers.length),
         "A watch: the node is told when that entry is deleted.",
         path("el-watch", "M22-6v5q0 7-7 7H-15q-7 0-7-7v-7m-4 5l4-5 4 5"), small);
@@ -56,8 +61,11 @@ export function keyOf({ about, rows, states, reads, waits }) {
     }
     add(reads.length, "A client, which wants to read", [draw("g", { class: "el-client" },
         ...drawClient())], small);
-    add(states.some((state) => state.cuts.length), "No message gets through here.",
+    add(states.some((state) => state.cuts.length),
+        "A wall, or a cut link with a cross. No message gets through here.",
         path("el-wall", "M-24 0h48"), small);
+    add(lost.length, "A message is lost here.",
+        [...path("el-arrow", "M-24 0h40"), drawLoss({ x: 16, y: 0 }, 5)], small);
     return make("dl", { class: "el-key" }, ...entries);
 }
 
@@ -77,6 +85,6 @@ export class KeyPanel {
         this.button.setAttribute("aria-expanded", isOpen);
         if (!isOpen) return;
         this.view.play(false); // the key covers the sentences
-        clear(this.root, keyOf(this.view.animation));
+        clear(this.root, keyOf(this.view.animation, true));
     }
 }

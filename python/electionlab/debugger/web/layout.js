@@ -13,6 +13,17 @@ export const apart = (a, b) =>
 export const between = (p, q, share) =>
     ({ x: p.x + share * (q.x - p.x), y: p.y + share * (q.y - p.y) });
 
+// Returns the share of the way from p to q at which it first meets a wall, if it does.
+export function meeting(p, q, wall) {
+    const side = (a, b, c) => (b.x - a.x) * (c.y - a.y) - (b.y - a.y) * (c.x - a.x);
+    return wall.slice(1).flatMap((b, i) => {
+        const a = wall[i], share = side(a, b, p) / (side(a, b, p) - side(a, b, q));
+        return side(p, q, a) * side(p, q, b) <= 0 && share >= 0 && share <= 1 ? [share] : [];
+    }).sort((a, b) => a - b)[0];
+}
+export const pathThrough = (points) =>
+    points.map(({ x, y }, i) => `${i ? "L" : "M"}${x.toFixed(2)} ${y.toFixed(2)}`).join("");
+
 export class Layout {
     // `space` has the most lines and the widest line of a member, and the height of each service.
     constructor(about, space, maxScale) {
@@ -98,7 +109,7 @@ export class Layout {
     }
 
     // Returns the places of the nodes when the sides of a partition have drifted apart, and the
-    // path of the wall between them. Returns null if no wall can separate them.
+    // points of the wall between them. Returns null if no wall can separate them.
     parted([one, other]) {
         const { order } = this.about.topology, size = order.length;
         if (!this.isCircle) return null;
@@ -116,7 +127,7 @@ export class Layout {
         const [p, q] = [one.length - 0.5, size - 0.5].map((seat) => {
             const first = this.places[seats[0]];
             const angle = Math.atan2(first.x, -first.y) + (2 * Math.PI * seat) / size;
-            return (far) => `${far * Math.sin(angle)} ${-far * Math.cos(angle)}`;
+            return (far) => ({ x: far * Math.sin(angle), y: -far * Math.cos(angle) });
         });
         for (const side of [one, other]) {
             const [x, y] = ["x", "y"].map((at) => side.reduce((sum, n) => sum + places[n][at], 0));
@@ -125,6 +136,8 @@ export class Layout {
                 places[n] = { x: places[n].x + share * x, y: places[n].y + share * y };
             }
         }
-        return { places, wall: `M${p(180)}L${p(100)}Q0 0 ${q(100)}L${q(180)}` };
+        const bend = Array.from({ length: 17 }, (_, i) =>
+            between(p(100 * (1 - i / 16)), q((100 * i) / 16), i / 16));
+        return { places, wall: [p(180), ...bend, q(180)] };
     }
 }

@@ -57,6 +57,11 @@ export function drawSeats(radius, { voters, yes, no, needed }) {
     return needed ? [...seats, draw("path", { class: "el-quorum", d: notch })] : seats;
 }
 
+export const crossPath = (r) => `M${-r} ${-r}L${r} ${r}M${r} ${-r}L${-r} ${r}`;
+// The cross at which a lost message ends.
+export const drawLoss = ({ x, y }, r) =>
+    draw("path", { class: "el-lost", d: crossPath(r), transform: `translate(${x} ${y})` });
+
 export const CRASH_MARK = "M20-30l12 12m0-12l-12 12";
 export const drawClient = () => [draw("circle", { cy: -9, r: 7.5 }),
     draw("path", { d: "M-13 13a13 13 0 0 1 26 0z" })];

@@ -255,12 +255,15 @@ export class NewRunSource extends PageSource {
 async function showRuns(root, page, address) {
     // Runs with names are not chapters: #run=raft picks one of them.
     const named = page.runs.filter((run) => run.dataset.name);
-    const picked = named.find((run) => run.dataset.name === address.get("run")) ?? named[0];
+    // #only=3 shows the third chapter without the others.
+    const only = address.number("only", 1, page.runs.length, null, { whole: true });
+    const picked = only ? page.runs[only - 1]
+        : named.find((run) => run.dataset.name === address.get("run")) ?? named[0];
     const chapters = (picked ? [picked] : page.runs).map((run) => new SavedSource(page, run))
         .map((source) => ({ source, get title() { return source.title; } }));
     const frame = new Frame(root, chapters, null);
     await address.restore(frame, root.dataset.view);
-    keepAddress(frame, () => (picked ? { run: picked.dataset.name } : {}));
+    keepAddress(frame, () => (only ? { only } : picked ? { run: picked.dataset.name } : {}));
 }
 
 // What a page shows, by the name of its JSON block. Each takes (root, page, data, address).

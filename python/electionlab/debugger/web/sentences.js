@@ -4,7 +4,7 @@
 // claims only what its event's rows and the states around that event show, and predicts nothing.
 // It has a condition, `holds(state)`, and leaves the screen at the first state that breaks it.
 
-import { epochShown, isTimeout, majorityOf, sidesOf } from "./animation.js";
+import { epochShown, majorityOf, sidesOf } from "./animation.js";
 import { configurationOf, isJoint, membershipOf, newestConfiguration, votersOf } from "./cells.js";
 import { bisect } from "./elements.js";
 import { isRoutine } from "./marks.js";
@@ -332,13 +332,22 @@ function whyWaiting(run, crashed, state) {
         return `${capital(run.who(run.members.length + 1))} still names node ` +
             `${run.name(crashed)} as the leader, so the others must wait.`;
     }
-    const waits = (node) => node.leader === crashed && Object.keys(node.timers).some(isTimeout);
+    const waits = (node) => node.leader === crashed &&
+        Object.keys(node.timers).some((timer) => run.about.isTimeout(timer));
     const isSilent = !Object.values(state.pending).some((p) => p.message >= 0 &&
         p.peer === crashed);
     return !service && isSilent && run.animation.beats[crashed].length &&
         others.every((n) => waits(state.nodes[n]))
         ? `No more heartbeats come from node ${run.name(crashed)}, so the others' timeouts run out.`
         : null;
+}
+
+// Whether nothing but a later action ends the present leader's time, as far as the run is known.
+function keepsLeading(run) {
+    const { after, animation: { rows, states } } = run, [leader] = run.leaders();
+    const end = rows.find((row) => row.action && row.step > after.event)?.step ?? Infinity;
+    return !after.cuts.length && states.every(({ event, nodes }) =>
+        event < after.event || event >= end || nodes[leader].role === "leader");
 }
 
 // --- all sentences of an animation ---------------------------------------------------------------
@@ -405,7 +414,7 @@ export function sentencesOf(animation) {
     const { about, rows, states, bookmarks, freeFrom } = animation, first = states[0].event;
     const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
         .sort((a, b) => a.event - b.event)
-        .map((mark) => ({ at: states[mark.event - first].now, text: mark.label }));
+        .map((mark) => ({ at: states[mark.event - first].now, text: mark.label, isGiven: true }));
     const run = new Narration(animation), narrator = (NARRATORS[about.family] ?? services)(run);
     const end = states.at(-1), say = (at, text, more) => text && found.push({ at, text, ...more });
     // Adds a sentence about a slightly later state. It is dropped if another sentence comes first.
@@ -415,11 +424,13 @@ export function sentencesOf(animation) {
         say(at, text, { since, holds: (state) => tell(state) === text });
     };
 
-    if (!found.length && first === 0) {
+    // A teacher's first sentence is not true before its event, so it may need an opening too.
+    if (first === 0 && found[0]?.at !== 0) {
         const goal = states[0].diagnosis?.success ?? "leader";
         const opening = about.members === 1 ? `One computer needs a ${goal}.`
             : `${capital(count(about.members))} computers need one ${goal}.`;
-        for (const text of [opening, ...rulesOf(about)]) say(0, text, { isRule: true });
+        const rules = found.length ? [] : rulesOf(about);
+        for (const text of [opening, ...rules]) say(0, text, { isRule: true });
     } else if (!found.length) {
         const leaders = run.leaders();
         say(states[0].now, !leaders.length ? "Nobody leads at this moment."
@@ -440,7 +451,7 @@ export function sentencesOf(animation) {
         }
         if (action) invited = 0;
         if (animation.ahead && animation.settled(after) && !animation.settled(before) &&
-            invited !== run.leaders()[0]) {
+            invited !== run.leaders()[0] && keepsLeading(run)) {
             [invited] = run.leaders();
             later((state) => animation.settled(state) && `Node ${run.name(run.leaders(state)[0])}` +
                 " keeps leading. What happens if you crash it?");
@@ -498,8 +509,9 @@ function scheduled(found, animation) {
         const after = states[bisect(states.length, (k) => states[k].now > at + instant)]?.now ??
             at + 10 * animation.flight;
         const until = Math.min(after, spoken[next]?.at ?? Infinity);
-        together.forEach(({ text, holds }, k) => sentences.push(
-            { at: at + ((until - at) * k) / together.length, text: unbroken(text), holds }));
+        together.forEach(({ text, holds, isGiven }, k) => sentences.push({
+            at: at + ((until - at) * k) / together.length, holds,
+            text: unbroken(isGiven ? text : animation.about.byName(text)) }));
     }
     return sentences;
 }

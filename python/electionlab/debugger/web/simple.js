@@ -8,6 +8,8 @@ import { RunAnimation } from "./animation.js";
 import { LogCells } from "./cells.js";
 import { bisect, brief, clear, clip, draw, make, pendingIn, put } from "./elements.js";
 import { KeyPanel } from "./key.js";
+import { drawTimeouts, ticksOf } from "./lanes.js";
+import { crossPath, widthOf } from "./marks.js";
 import { STATUS, SimpleRing } from "./simple_ring.js";
 import { showStanding } from "./standing.js";
 
@@ -18,7 +20,7 @@ export const ICONS = {
 const MAX_IDLE_SECONDS = 180; // playback pauses after this many seconds without a new sentence
 // Limits the work for a moment beyond the run's end, to 3,000 events if few messages are in flight.
 const MAX_PREVIEW = 180_000;
-const MAX_NAMED_LANES = 5; // more lanes are too thin for text
+const MIN_NAMED_LANE = 10; // in pixels; a thinner lane has no text
 
 export const iconButton = (name, title, action) => make("button",
     { type: "button", class: `el-${name}`, "aria-label": title, title, onclick: action },
@@ -72,12 +74,6 @@ export class SimpleView {
 
     build() {
         const several = this.chapters.length > 1;
-        const number = ({ title }, i) => make("button",
-            { type: "button", class: "el-chapter", title,
-            "aria-label": `Chapter ${i + 1}: ${title}`,
-            text: i + 1, onclick: () => this.open(i) });
-        this.numbers = several ? this.chapters.map(number) : [];
-        // A phone has no room for a button for each chapter.
         this.chapterMenu = several ? make("select", { class: "el-chapters", "aria-label": "Chapter",
             onchange: (e) => this.open(Number(e.target.value)) },
             ...this.chapters.map(({ title }, i) =>
@@ -96,19 +92,21 @@ export class SimpleView {
         this.head = make("div", { class: "el-playhead" });
         this.slider = make("input", { type: "range", min: 0, max: 1000, step: 1,
             "aria-label": "Time", oninput: ({ target: { value } }) => this.enqueue(() => {
-                this.seconds = Math.min((this.axis * value) / 1000, this.animation.length);
+                const { from, to } = this.animation;
+                this.t = Math.min(from + (this.axis * value) / 1000, to);
                 this.play(false);
             }) });
         this.names = make("div", { class: "el-lane-names", "aria-hidden": true });
+        this.ticks = make("div", { class: "el-ticks", "aria-hidden": true });
         this.line = make("div", { class: "el-line" }, this.names, this.tenures, this.outage,
-            this.head, this.slider);
+            this.ticks, this.head, this.slider);
         this.clock = make("span", { class: "el-clock" });
         const text = (label, title, action, name) => make("button",
             { type: "button", class: name, title, text: label, onclick: action });
         clear(this.root, make("div", { class: "el-scene" },
             make("nav", { class: "el-top", "aria-label": "Chapters" },
                 this.frame.home && this.frame.stage === this.frame.root
-                    ? homeLink(this.frame.home) : null, ...this.numbers, this.chapterMenu,
+                    ? homeLink(this.frame.home) : null, this.chapterMenu,
                 make("span", { class: "el-gap" }),
                 this.key.button,
                 text("A+", "Enlarge for a projector", () => this.frame.enlarge(), "el-enlarge"),
@@ -169,8 +167,6 @@ export class SimpleView {
         this.side = null; // the nodes that the reader has chosen to cut off
         this.root.classList.remove("el-choosing");
         if (this.chapterMenu) this.chapterMenu.value = this.chapter;
-        this.numbers.forEach((number, i) => number.setAttribute("aria-current",
-            i === this.chapter));
         this.title.textContent = this.chapters[this.chapter].title;
         const marks = reply.bookmarks.filter((mark) => mark.branch === reply.branch);
         this.story = marks.length > 0;
@@ -197,7 +193,11 @@ export class SimpleView {
         if (branch === reply.branch && last === reply.last) {
             this.undone = undone.filter(({ event }) => event >= this.animation.states[0].event);
         }
-        this.axis = this.drawnAxis = 0;
+        // The timeline begins with room for a whole story, or else for half a minute of playing.
+        const { states, from } = this.animation, storyEnd = states[lastMark]?.now ?? 0;
+        this.axis = 1.3 * (Math.max(this.animation.timeAt(30), storyEnd) - from);
+        this.drawnAxis = null;
+        this.buildLanes();
         this.ring.build();
         this.key.show(false);
         this.cells?.root.remove();
@@ -465,26 +465,28 @@ export class SimpleView {
         if (!this.ready || this.acting || this.closed) return;
         const { animation, seconds, t } = this;
         this.renderWords();
-        const [words] = this.nextStep(), wide = this.line.clientWidth;
+        const [words] = this.nextStep(), { clientWidth: wide, clientHeight: high } = this.line;
         if (this.main.textContent !== words) this.main.textContent = words;
         this.main.classList.toggle("el-ready",
             Boolean(this.side) || this.sentenceNow() >= animation.sentences.length - 1);
         this.ring.draw(t, seconds);
         this.cells.render(animation.stateAt(t));
         // The timeline hides the future, and leaves room for the run to continue.
-        if (animation.complete) this.axis = animation.length;
-        else if (!(this.axis > 1.1 * seconds)) this.axis = Math.max(30, 1.6 * seconds);
-        const share = 100 * clip(seconds / this.axis, 0, 1);
+        const passed = t - animation.from;
+        if (animation.complete) this.axis = animation.to - animation.from;
+        else if (this.axis < 1.1 * passed) this.axis = 1.6 * passed;
+        this.axis ||= animation.flight;
+        const share = 100 * clip(this.shareAt(t), 0, 1);
         this.head.style.left = `${share}%`;
         this.tenures.style.clipPath = `inset(-9px ${100 - share}% -9px 0)`;
         this.slider.value = 10 * share;
         this.slider.setAttribute("aria-valuetext", `${t.toFixed(0)} ms`);
         this.clock.textContent = t < 9999.5 ? `${t.toFixed(0)} ms` : `${(t / 1000).toFixed(1)} s`;
-        if (this.drawnAxis !== this.axis) this.drawLanes();
+        this.drawLanes(wide, high);
         for (const { bar, left, right, word } of this.periods) {
             const room = (Math.min(right, share / 100) - left) * wide;
             const text = room > 7 * word.length + 8 ? word : "";
-            if (bar.textContent !== text) bar.textContent = text;
+            if (bar.textContent !== text) bar.firstChild.textContent = text;
         }
         this.drawOutage(animation.outages.findLast(({ to }) => to <= t + 1e-6));
         this.renderHint(animation.stateAt(t).cuts.length > 0);
@@ -521,28 +523,60 @@ export class SimpleView {
     drawOutage(outage) {
         this.outage.hidden = !outage;
         if (!outage) return;
-        const [from, to] = [outage.from, outage.to].map((t) => this.animation.secondsAt(t));
-        this.outage.style.left = `${(100 * from) / this.axis}%`;
-        this.outage.style.width = `${(100 * (to - from)) / this.axis}%`;
+        const [from, to] = [outage.from, outage.to].map((t) => this.shareAt(t));
+        this.outage.style.left = `${100 * from}%`;
+        this.outage.style.width = `${100 * (to - from)}%`;
         this.outage.firstChild.textContent = `${Math.round(outage.to - outage.from)} ms`;
     }
 
-    // The timeline has a lane for each member, as in the articles.
-    drawLanes() {
-        const { animation, about, axis } = this, { order } = about.topology;
-        const hasWords = order.length <= MAX_NAMED_LANES;
-        this.drawnAxis = axis;
-        clear(this.names, ...order.map((n) =>
-            make("div", {}, make("span", { text: hasWords && about.shortName(n, 2) }))));
-        this.periods = order.flatMap((n, lane) => animation.roles[n].flatMap((period, i, all) => {
+    // The place of a time on the timeline, from 0 to 1. The timeline is to scale, so the playhead
+    // slows down where the animation does.
+    shareAt(t) {
+        return (t - this.animation.from) / this.axis;
+    }
+
+    // The timeline has a lane for each member, and for a service, whose timeout ends a lease.
+    buildLanes() {
+        const { about } = this, services = about.labels.map((_, i) => i + 1).slice(about.members);
+        this.lanes = [...services.filter((n) => about.kinds[n - 1] !== "resource"),
+            ...about.topology.order];
+        const names = this.lanes.map((n) => about.laneName(n, 9));
+        clear(this.names, ...names.map((text) => make("div", {}, make("span", { text }))));
+        this.line.style.setProperty("--el-lanes", names.length);
+        this.line.style.setProperty("--el-names",
+            `${Math.ceil(Math.max(...names.map((name) => widthOf(name, 11))))}px`);
+    }
+
+    drawLanes(width, height) {
+        const { animation, axis, lanes } = this, key = String([axis, width, height]);
+        if (this.drawnAxis === key) return;
+        this.drawnAxis = key;
+        const high = height / lanes.length, hasWords = high >= MIN_NAMED_LANE;
+        const x = (t) => width * this.shareAt(t), y = (n, part) => high * (lanes.indexOf(n) + part);
+        for (const name of this.names.querySelectorAll("span")) name.hidden = !hasWords;
+        this.periods = lanes.flatMap((n) => animation.roles[n].flatMap((period, i, all) => {
             const { at, role } = period, [left, right] = [at, all[i + 1]?.at ?? animation.to]
-                .map((t) => animation.secondsAt(t) / axis);
+                .map((t) => this.shareAt(t));
             if (!STATUS[role] || right <= left || animation.nodeAt(n, at).role !== role) return [];
-            const bar = make("div", { class: "el-stint", "data-role": role });
+            const bar = make("div", { class: "el-stint", "data-role": role }, make("span", {}));
             Object.assign(bar.style, { left: `${100 * left}%`, width: `${100 * (right - left)}%`,
-                top: `${(100 * lane) / order.length}%`, height: `${92 / order.length}%` });
+                top: `${y(n, 0.12)}px`, height: `${0.88 * high}px` });
             return { bar, left, right, word: hasWords ? STATUS[role] : "" };
         }));
-        clear(this.tenures, ...this.periods.map(({ bar }) => bar));
+        const timeouts = lanes.map((n) => put(
+            drawTimeouts(animation.timeoutsOf(n), x, y(n, 1), 0.88 * high), { "data-lane": n }, []));
+        // A crash that is too short for a bar gets a cross.
+        const restarts = animation.restarts()
+            .filter(({ node, from, at }) => lanes.includes(node) && x(at) - x(from) < 3)
+            .map(({ node, at }) => draw("path", { class: "el-cross", d: crossPath(0.25 * high),
+                transform: `translate(${x(at)} ${y(node, 0.56)})` }));
+        clear(this.tenures, ...this.periods.map(({ bar }) => bar),
+            draw("svg", { width, height, "aria-hidden": true }, ...timeouts, ...restarts));
+        const { from } = animation;
+        clear(this.ticks, ...ticksOf(from, from + axis, width).map(([t, text]) => {
+            const tick = make("span", { text });
+            tick.style.left = `${x(t)}px`;
+            return tick;
+        }));
     }
 }

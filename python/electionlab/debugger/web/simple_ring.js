@@ -6,10 +6,10 @@
 import { linkPath } from "./about.js";
 import { epochShown, sidesOf } from "./animation.js";
 import { clear, clip, draw, put } from "./elements.js";
-import { Layout, NODE, WORDS, apart, between } from "./layout.js";
+import { Layout, NODE, WORDS, apart, between, meeting, pathThrough } from "./layout.js";
 import {
-    CRASH_MARK, LABEL, SIGNS, ServiceBox, arc, drawClient, drawSeats, drawSign, drawValue, fitting,
-    isRoutine, labelWidth, runsOut, shareLeft, shownValues, widthOf,
+    CRASH_MARK, LABEL, SIGNS, ServiceBox, arc, drawClient, drawLoss, drawSeats, drawSign, drawValue,
+    fitting, isRoutine, labelWidth, runsOut, shareLeft, shownValues, widthOf,
 } from "./marks.js";
 import { arrowPath } from "./ring.js";
 
@@ -135,7 +135,8 @@ export class SimpleRing {
         const parted = split && this.layout.parted(split.sides);
         // A reader who asks for reduced motion sees the end of the drift at once.
         const gap = parted ? (this.view.quiet ? Number(!split.isOver) : split.gap) : 0;
-        put(this.wall, { opacity: gap, d: parted?.wall ?? "" }, []);
+        this.wallPoints = parted?.wall ?? [];
+        put(this.wall, { opacity: gap, d: pathThrough(this.wallPoints) }, []);
         return parted ? places.map((p, n) => p && between(p, parted.places[n], gap)) : places;
     }
 
@@ -259,6 +260,13 @@ export class SimpleRing {
         return [between(p, q, p.r / length), between(q, p, q.r / length)];
     }
 
+    // The point at which the link from a to b is cut. It lies on the wall, if there is one.
+    cutPoint(a, b, places, cuts) {
+        const share = meeting(places[a], places[b], this.wallPoints);
+        return share ? between(places[a], places[b], share)
+            : between(...this.ends(a, b, places), cuts.includes(`${b} ${a}`) ? 0.5 : 0.7);
+    }
+
     // Draws the links of a ring or a graph, the watches, and the cut links that no wall shows.
     drawLinks(places, t) {
         const { about, animation } = this.view, { cuts } = animation.stateAt(t);
@@ -281,7 +289,7 @@ export class SimpleRing {
         const shown = sides && this.layout.parted(sides) ? [] : pairs.filter(matters);
         clear(this.links, ...shown.map(([a, b]) => {
             const isMutual = cuts.includes(`${b} ${a}`), [p, q] = this.ends(a, b, places);
-            const { x, y } = between(p, q, isMutual ? 0.5 : 0.7);
+            const { x, y } = this.cutPoint(a, b, places, cuts);
             return isMutual && a > b ? null : draw("g", { class: "el-cut" },
                 draw("path", { d: linkPath(p, q, 0) }),
                 draw("path", { d: `M${x - 5} ${y - 5}l10 10m0-10l-10 10` }));
@@ -309,8 +317,9 @@ export class SimpleRing {
 
     // --- messages --------------------------------------------------------------------------------
 
-    // Returns the box of a message with its label. It starts clear of its sender.
-    boxOf({ from, to, sign, label, share }, places) {
+    // Returns the `box` of a message with its label, and the points of its arrow `behind` and
+    // `ahead` of that box. The box starts clear of its sender.
+    flightOf({ from, to, sign, label, share, ends, isCut, isLost }, places, cuts) {
         const size = this.layout.textScale, hasLabel = label && !isRoutine(sign);
         const ry = size * (hasLabel ? LABEL.height / 2 : SIGNS[sign].r);
         const rx = hasLabel ? (size * labelWidth(label)) / 2 : ry;
@@ -319,10 +328,39 @@ export class SimpleRing {
         const clearOf = (n) => (this.layout.boxes[n] ? ry / Math.max(Math.abs(y), 0.4)
             : ry + (rx - ry) * Math.abs(x));
         const start = Math.min(clearOf(from), 0.6 * length);
-        const way = start + share * Math.max(length - start - clearOf(to) - 10, 0.25 * length);
+        const wayAt = (part) =>
+            start + part * Math.max(length - start - clearOf(to) - 10, 0.25 * length);
+        const at = (way, bow = 0) =>
+            ({ x: p.x + x * way - y * bow, y: p.y + y * way + x * bow, rx, ry });
+        const meetsWall = (...points) =>
+            points.some((point, i) => i && meeting(points[i - 1], point, this.wallPoints) >= 0);
+        const nose = Math.min(rx / Math.abs(x), ry / Math.abs(y), rx) + 6 * size;
+        if (isCut) {
+            const stop = this.cutPoint(from, to, places, cuts);
+            const touches = (box) => meetsWall(...[[-1, -1], [1, -1], [1, 1], [-1, 1], [-1, -1]]
+                .map(([i, k]) => ({ x: box.x + i * rx, y: box.y + k * ry })));
+            let way = Math.min(wayAt(share), (stop.x - p.x) * x + (stop.y - p.y) * y - nose);
+            while (way > -rx && touches(at(way))) way -= 2;
+            return { box: at(way), behind: [p], ahead: [stop] };
+        }
+        const way = wayAt(Math.min(share, ends ?? 1));
+        const end = isLost ? Math.min(wayAt(ends) + nose, length) : length;
+        // The wall bulges into the larger side, whose messages go around it through the middle.
+        const middle = { x: 0, y: 0 };
+        const isNear = [-20, 20].some((bow) => meetsWall(p, at(length / 2, bow), q));
+        if (isNear && !meetsWall(places[from], middle, places[to])) {
+            const [a, b] = [from, to].map((n) =>
+                between(places[n], middle, NODE.reach * this.scale / Math.hypot(places[n].x,
+                    places[n].y)));
+            const around = (far) => (2 * far < length ? between(a, middle, (2 * far) / length)
+                : between(middle, b, (2 * far) / length - 1));
+            const turn = (low, high) => (2 * low < length && length <= 2 * high ? [middle] : []);
+            return { box: { ...around(way), rx, ry }, behind: [a, ...turn(0, way)],
+                ahead: [...turn(way, end), around(end)] };
+        }
         // The path is curved, so that messages in opposite directions do not overlap.
-        const bow = Math.min(0.5 * length, 60) * share * (1 - share);
-        return { x: p.x + x * way - y * bow, y: p.y + y * way + x * bow, rx, ry };
+        const bow = isLost || isNear ? 0 : Math.min(0.5 * length, 60) * share * (1 - share);
+        return { box: at(way, bow), behind: [p], ahead: [at(end)] };
     }
 
     // Returns the messages that show their label. The others shrink to their symbol, so that no
@@ -346,23 +384,37 @@ export class SimpleRing {
         return new Set(open);
     }
 
-    // Lays a message's arrow from its sender through its place to its receiver.
-    route(key, from, at, to) {
-        this.arrows.get(key).setAttribute("d",
-            `M${from.x} ${from.y}L${at.x} ${at.y}${arrowPath(at, to, 9 * this.layout.textScale)}`);
+    // Lays a message's arrow through its place. Only an arrow that reaches its receiver has a head.
+    route(key, at) {
+        const { arrow, behind, ahead, isCut, isLost } = this.arrows.get(key);
+        const points = [...behind, at, ...ahead];
+        arrow.setAttribute("d", isCut || isLost ? pathThrough(points)
+            : pathThrough(points.slice(0, -1)) +
+                arrowPath(...points.slice(-2), 9 * this.layout.textScale));
     }
 
     drawMessages(places, t, s) {
-        const messages = this.view.animation.messagesAt(t, s)
-            .map((message) => ({ ...message, box: this.boxOf(message, places) }));
+        const { animation } = this.view;
+        const flightOf = (message) =>
+            this.flightOf(message, places, animation.stateAt(message.at ?? t).cuts);
+        const messages = animation.messagesAt(t, s).map((one) => ({ ...one, ...flightOf(one) }));
         const open = this.labelled(messages, places), gone = new Set(this.flying.keys());
-        this.arrows = new Map(messages.map(({ key, sign, faded }) => [key,
-            draw("path", { class: `el-arrow el-says-${sign}`, "stroke-opacity": 1 - faded })]));
-        clear(this.ways, ...this.arrows.values());
+        this.arrows = new Map(messages.map((message) => [message.key, message]));
+        clear(this.ways);
         for (const message of messages) {
-            const { key, sign, label, faded, box } = message;
-            const [from, to] = this.ends(message.from, message.to, places);
-            this.route(key, from, box, to);
+            // A symbol gets closer to the wall than its label would.
+            if (message.isCut && !open.has(message)) {
+                Object.assign(message, flightOf({ ...message, label: "" }));
+            }
+            const { key, sign, label, faded, box, ahead, isLost } = message;
+            message.arrow = draw("path", { class: `el-arrow el-says-${sign}` });
+            const end = ahead.at(-1), r = 5 * this.layout.textScale;
+            const cross = !isLost ? [] : [
+                draw("circle", { class: "el-backing", cx: end.x, cy: end.y, r: 1.7 * r }),
+                drawLoss(end, r)];
+            this.ways.append(draw("g", { opacity: 1 - faded, "data-way": message.number },
+                message.arrow, ...cross));
+            this.route(key, box);
             gone.delete(key);
             if (!this.flying.has(key)) {
                 this.flying.set(key, draw("g", {}, draw("g", {})));
@@ -376,7 +428,8 @@ export class SimpleRing {
                 clear(g.firstChild, ...drawSign(sign, shown));
                 if (shown) this.layer.append(g); // a label lies above the symbols
             }
-            put(g, { opacity: 1 - faded, transform: `translate(${box.x.toFixed(2)} ` +
+            put(g, { opacity: 1 - faded, "data-number": message.number,
+                transform: `translate(${box.x.toFixed(2)} ` +
                 `${box.y.toFixed(2)}) scale(${this.layout.textScale.toFixed(3)})` }, []);
         }
         for (const key of gone) {

@@ -1,8 +1,9 @@
 // The space-time diagram, in which bars show roles and arrows show messages.
 
 import { bisect, clear, clip, draw, make } from "./elements.js";
-import { drawSign, isRoutine } from "./marks.js";
-import { Pane, arrowPath, crossPath, overlap, timeLeft } from "./ring.js";
+import { drawLossInLanes, laneOfWall, ticksOf } from "./lanes.js";
+import { crossPath, drawSign, isRoutine } from "./marks.js";
+import { Pane, arrowPath, overlap, timeLeft } from "./ring.js";
 
 const LANE_NAME_LENGTH = 12;
 const MAX_ARROWS = 1500;
@@ -68,9 +69,7 @@ export class Diagram extends Pane {
         const height = Math.floor(top + actors * lane + bottom), base = height - bottom;
         const span = (this.windowMs * width) / (WINDOW_PIXELS * large);
         const now = this.page.shown, t0 = Math.max(now - 0.72 * span, 0), t1 = t0 + span;
-        const names = this.about.labels.map((_, i) => (i < members
-            ? this.about.shortName(i + 1, LANE_NAME_LENGTH)
-            : this.about.kinds[i].split(" ").at(-1)));
+        const names = this.about.labels.map((_, i) => this.about.laneName(i + 1, LANE_NAME_LENGTH));
         const nameSize = clip(lane * 0.8, 9, 14) * large;
         const margin = Math.max(30 * large,
             10 + 0.66 * nameSize * Math.max(...names.map((name) => name.length)));
@@ -94,13 +93,10 @@ export class Diagram extends Pane {
             arrows.append(draw("rect", { class: "el-later", x: x(now), width, height }));
         }
         bars.append(draw("path", { class: "el-now", d: `M${x(now)} 0V${base + 4}` }));
-        const step = 10 ** Math.floor(Math.log10(span / 10));
-        const every = [1, 2, 5, 10, 20, 50].map((k) => k * step)
-            .find((ms) => x(t0 + ms) - x(t0) >= 64 * large) ?? span;
-        for (let t = Math.ceil(t0 / every) * every; x(t) < width - 22; t += every) {
+        for (const [t, text] of ticksOf(t0, t1, (width - margin) / large)) {
             svg.append(draw("path", { class: "el-tick", d: `M${x(t)} ${base}v4` }),
                 draw("text", { class: "el-axis", x: x(t), y: height - 4, "text-anchor": "middle",
-                    text: `${Number(t.toPrecision(10))} ms` }));
+                    text }));
         }
         const skipped = Math.ceil(nameSize / lane); // in thin lanes, not every name fits
         names.forEach((text, i) => {
@@ -164,20 +160,22 @@ export class Diagram extends Pane {
     // Returns the messages between t0 and t1, or null if they are too many to load.
     messagesIn(t0, t1) {
         const { timeline: { starts, rows: total }, snapshot, last } = this.state;
-        const size = this.about.chunk, now = this.page.shown, found = [];
+        const size = this.about.chunk, now = this.page.shown, found = [], sentAt = new Map();
         const from = Math.max(bisect(starts.length, (i) => starts[i][1] >= t0) - 1, 0);
         const to = bisect(starts.length, (i) => starts[i][1] > t1 + 0.25 * this.windowMs);
         if (to - from > MAX_CHUNKS) return null;
         for (const [, row] of this.page.log.rowsIn(from * size, Math.min(to * size, total))) {
+            if (row.kind === "send") sentAt.set(row.message, row.time_ns);
             if (!["deliver", "drop"].includes(row.kind) || !row.peer) continue;
             if (row.message === undefined) continue;
-            const { time_ns: at, other_ns: sent = at } = row;
-            found.push({ ...row, at: at / 1e6, sent: sent / 1e6 });
+            const { time_ns: at, other_ns: sent = sentAt.get(row.message) ?? at } = row;
+            found.push({ ...row, at: at / 1e6, sent: sent / 1e6, isCut: row.reason === "cut" });
         }
         for (const p of snapshot.event < last ? [] : Object.values(snapshot.pending)) {
             if (p.kind !== "message") continue;
             const sent = p.sent ?? now, far = timeLeft(p.at, now) === null;
-            found.push({ ...p, sent, at: far ? Math.max(now, sent) + 0.12 * (t1 - t0) : p.at });
+            found.push({ ...p, sent, at: far ? Math.max(now, sent) + 0.12 * (t1 - t0) : p.at,
+                isCut: snapshot.cuts.includes(`${p.peer} ${p.node}`) });
         }
         return found.filter(({ sent, at }) => at >= t0 && sent <= t1);
     }
@@ -185,18 +183,19 @@ export class Diagram extends Pane {
     paintArrows(group, words, axes) {
         const { t0, t1, x, y, half } = axes, messages = this.messagesIn(t0, t1), labelled = [];
         if (!messages) return "Zoom in (+) to see the messages.";
+        // The page knows the links that are cut now, and the messages show those of other times.
+        const cuts = new Set([...this.state.snapshot.cuts,
+            ...messages.filter(({ isCut }) => isCut).map(({ peer, node }) => `${peer} ${node}`)]);
         for (const message of messages.slice(0, MAX_ARROWS)) {
-            const lost = message.kind === "drop";
-            const rim = Math.sign(message.node - message.peer) * half;
-            const a = { x: x(message.sent), y: y(message.peer) + rim };
-            const b = { x: x(message.at), y: y(message.node) - rim };
-            group.append(draw("path", { d: arrowPath(a, b, lost ? 0 : 6),
+            const { peer, node, isCut } = message, lost = message.kind === "drop";
+            const rim = Math.sign(node - peer) * half;
+            const a = { x: x(message.sent), y: y(peer) + rim };
+            const b = { x: x(message.at), y: isCut
+                ? y(laneOfWall(peer, node, (n) => cuts.has(`${peer} ${n}`))) : y(node) - rim };
+            group.append(draw("path", { d: arrowPath(a, b, lost || isCut ? 0 : 6),
                 class: `el-arrow el-says-${message.sign} el-${message.kind}-arrow` }));
-            if (lost) {
-                group.append(draw("path", { class: "el-cross el-lost", d: crossPath(3.5),
-                    transform: `translate(${b.x} ${b.y})` }));
-            }
-            if (!isRoutine(message.sign)) labelled.push({ message, a, b });
+            if (lost) group.append(drawLossInLanes(b, isCut));
+            if (!isRoutine(message.sign) && !isCut) labelled.push({ message, a, b });
         }
         if (labelled.length <= MAX_LABELS) this.paintLabels(words, labelled, axes);
         const hidden = messages.length - MAX_ARROWS;

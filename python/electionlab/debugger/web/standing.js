@@ -28,7 +28,8 @@ function standingOf(state, about) {
 
 export function showStanding(element, state, about) {
     const [look, first, ...details] = standingOf(state, about);
-    const verdict = unbroken(asSentences(first)), why = unbroken(asSentences(...details));
+    const [verdict, why] = [[first], details]
+        .map((clauses) => unbroken(about.byName(asSentences(...clauses))));
     if (element.textContent === `${verdict} ${why}`) return;
     element.className = `el-standing ${look}`;
     clear(element, make("b", { text: verdict }), ` ${why}`);
