@@ -220,7 +220,7 @@ def write_contents(out: Path, note: str | None) -> None:
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, copy)
         if path.suffix in (".md", ".ipynb"):
-            links = re.findall(r'(?:\]\(|src=")([\w./-]+)[)#"]', path.read_text(encoding="utf-8"))
+            links = re.findall(r'(?:\]\(|src=")([\w./-]+)[)#" ]', path.read_text(encoding="utf-8"))
             targets = ((path.parent / link).resolve() for link in links)
             wanted += [target for target in targets if target.is_file()]
         if note and path.suffix == ".ipynb":

@@ -149,13 +149,8 @@ def _render(source: str) -> str:
     # The keyboard can scroll wide code and tables only if they take the focus.
     body = body.replace("<pre>", '<pre tabindex="0">')
     body = re.sub(r"(?s)<table>.*?</table>", r'<div class="table" tabindex="0">\g<0></div>', body)
-    # The handout's underscores become lines and gaps to write on.
-    body = re.sub(r"<p>_{4,}</p>", '<p class="line"></p>', body)
-    return re.sub(
-        r"_{4,}",
-        lambda gap: f'<span class="gap" role="img" aria-label="blank">{gap[0]}</span>',
-        body,
-    )
+    # A paragraph of underscores becomes a line to write on, which is as wide as the page.
+    return re.sub(r"<p>_+</p>", '<p class="line"></p>', body)
 
 
 def _retarget(link: Token, source: str) -> str | None:
