@@ -17,7 +17,7 @@ from matplotlib.ticker import MaxNLocator, StrMethodFormatter
 from electionlab.plot import charts, sizes, style
 from electionlab.plot.charts import Scale
 from electionlab.plot.distributions import Sample
-from electionlab.plot.layout import lower_legend
+from electionlab.plot.layout import fit, lower_legend
 
 Array = npt.NDArray[Any]
 
@@ -83,7 +83,7 @@ def draw_histograms(
         ax.axhline(-number, color=style.LINK, linewidth=0.6, zorder=0.9)
         median = row.sample.quantiles.get("median", math.inf)
         lines = [f"median {charts.amount(median, unit)}"] if median < math.inf else []
-        if has_splits:
+        if row.split_share:
             lines.append(f"{percent(row.split_share)} % with split votes")
         if charts.is_narrow(ax):
             lines = []
@@ -99,6 +99,9 @@ def draw_histograms(
     ax.grid(visible=False, axis="y")
     ax.tick_params(axis="y", length=0)
     ax.spines[["left", "bottom"]].set_visible(False)
+    # The labels on both sides take width from the axes, which the legend and the title must fit.
+    if width_in := sizes.current().width_in:
+        fit(ax.get_figure(root=True), width_in)
     if legend and has_splits:
         style.show_legend(ax, [entries[k] for k in sorted(entries)], columns=len(_SPLIT_VOTES))
         lower_legend(ax)

@@ -153,9 +153,9 @@ def _describe_overwritten(cluster: Cluster, logs: Mapping[Label, Log]) -> str:
     # A node loses entries, or forgets that they are committed, only after its view has changed.
     for step in np.unique(c["step"][c["kind"] == trace._row_kinds.index("view")]).tolist():
         past.seek(max(step - 1, 0))
-        for node, log in past.logs.items():
-            held |= {(node, e.index, e.term, e.label) for e in log}
-            committed = {e.index: (e.term, e.label) for e in log if e.committed} | committed
+        for node, old in past.logs.items():
+            held |= {(node, e.index, e.term, e.label) for e in old}
+            committed = {e.index: (e.term, e.label) for e in old if e.committed} | committed
     lost = {}
     for node, log in logs.items():
         had = [index for index, entry in committed.items() if (node, index, *entry) in held]

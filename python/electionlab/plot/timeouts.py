@@ -34,13 +34,20 @@ from electionlab.plot.lanes import (
 from electionlab.plot.layout import lower_legend
 from electionlab.plot.room import LINE, Room, width_of
 from electionlab.plot.sizes import Size
-from electionlab.plot.titles import capitalized, faults_of, format_ms
+from electionlab.plot.titles import (
+    capitalized,
+    diagnoses,
+    faults_of,
+    format_ms,
+    healings,
+    takeovers,
+)
 from electionlab.traces import timeline
 from electionlab.traces.timeouts import Timeout, timeouts
 from electionlab.traces.trace import Trace
 
 # As fractions of a lane: the height of the longest timeout, and where the role's bar ends.
-_HEIGHT, _BASE = 0.58, style.ROLES["leader"].height / 2
+_HEIGHT, _BASE = 0.54, style.ROLES["leader"].height / 2
 _COLOURS = ("#3F7FBF", "#2A9078", "#AA5C9A", "#8A7A1E")
 _EXPIRY = style.ROLES["candidate"].text
 # A node with more expiries than this gets no labels for them.
@@ -65,8 +72,8 @@ def plot_timeouts(
 
     The height of the shade above a node is the time that its timeout has left, on one scale for
     all nodes. It jumps up when a heartbeat resets the timeout, and ends in a dot when the timeout
-    expires. The bars and the red marks are those of `plot_roles`. If a timeout is still running
-    at the end, a dashed line leads to the time at which it is due.
+    expires. The bars and the red marks are those of `plot_roles`. After the end of the run, a
+    dashed line leads each running timeout to the time at which it is due.
 
     All times are simulated times, so a node with a slow clock has a longer timeout. A timeout also
     runs out during a pause, although its node can react only afterwards. Timers that only pace a
@@ -78,7 +85,8 @@ def plot_timeouts(
         ax: Axes to draw on, or None for a new figure.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         start_ms: The first time to show. By default, the start of the run.
-        end_ms: The last time to show. By default, the axis goes on until all timeouts are due.
+        end_ms: The last time to show. By default, the end of the run. If the run ends without an
+            agreed and reachable leader, the axis goes on until the running timeouts are due.
         nodes: The members and services to draw, from top to bottom. By default, all of them, and
             a ring or a line in its order.
         title: The title. By default, it says who times out first.
@@ -110,7 +118,7 @@ def plot_timeouts(
     room = room_of(ax)
     slopes.write_labels(room)
     write_names(room, names)
-    style.show_legend(ax, entries, columns=4)
+    style.show_legend(ax, entries, columns=5)
     lower_legend(ax)
     notes = [f"the highest shade means {format_ms(longest)} left"] if found else []
     write_headline(ax, lanes, *notes, title=_headline(lanes, found) if title is None else title)
@@ -118,7 +126,10 @@ def plot_timeouts(
 
 
 def _right_end(lanes: Lanes, found: Sequence[Timeout]) -> float:
-    """Returns an end of the axis that shows when the running timeouts are due."""
+    """Returns an end of the axis that shows when the running timeouts are due, if that matters."""
+    diagnosis = next(diagnoses(lanes.trace, [lanes.end_ms]))
+    if diagnosis and diagnosis.state in ("agreed", "decided"):
+        return lanes.end_ms
     due = [t.due_ms for t in found if t.ending == "running"]
     return max([lanes.end_ms, *(at + 0.03 * (at - lanes.start_ms) for at in due)])
 
@@ -140,7 +151,10 @@ class _Slopes:
     def draw_shades(self) -> Entries:
         """Draws the slopes and shades, with one colour for each kind of timeout."""
         entries: Entries = []
-        for number, name in enumerate(dict.fromkeys(t.name for t in self.found)):
+        lasting: dict[str, float] = collections.defaultdict(float)
+        for t in self.found:
+            lasting[t.name] += t.end_ms - t.start_ms
+        for number, name in enumerate(sorted(lasting, key=lambda name: -lasting[name])):
             colour, shapes = _COLOURS[number % len(_COLOURS)], []
             for t in (t for t in self.found if t.name == name):
                 base = self.point(t, t.due_ms)[1]
@@ -188,17 +202,29 @@ class _Slopes:
                 x, y = zip(*places, strict=True)
                 dots = ax.scatter(x, y, s=28, facecolors=fill, edgecolors=_EXPIRY, zorder=6)
                 dots.set(gid=f"mark-{name}", clip_on=False)
-                entries.append((dots, "due, unless it is reset" if places is due else name))
+                entries.append((dots, "due, unless reset" if places is due else name))
         if self.lanes.end_ms > end_ms:
             rest = [[self.point(t, t.end_ms), self.point(t, t.due_ms)] for t in running]
             lines = LineCollection(rest, colors=style.GREY, linestyles="--", linewidths=0.9)
             ax.add_collection(lines, autolim=False)
-            future = ax.axvspan(end_ms, self.lanes.end_ms, color="#F3F4F6", linewidth=0, zorder=-1)
-            entries.append((future, "after the end of the run"))
+            corners = [[top, due, (top[0], due[1])] for top, due in rest]
+            ax.add_collection(PolyCollection(corners, facecolors="#E1E6EE"), autolim=False)
+            future = ax.axvspan(end_ms, self.lanes.end_ms, color="#F6F7F9", linewidth=0, zorder=-1)
+            entries.append((future, "after the run"))
         return entries
 
     def write_labels(self, room: Room) -> None:
-        """Writes the times of expiries, and what was left of a long wait that was cut short."""
+        """Writes the times of expiries, and what was left of each node's closest call."""
+        trace, expiries = self.lanes.trace, collections.defaultdict(list)
+        for t in self.found:
+            if t.ending == "expired" and t.node <= trace.nodes:
+                expiries[t.node].append(t.end_ms)
+
+        def is_close_call(t: Timeout) -> bool:
+            """Whether a wait was reset by a member that had timed out sooner."""
+            sender = int(trace._columns["peer"][t.reset_by]) if t.reset_by >= 0 else 0
+            return any(t.start_ms < at <= t.end_ms for at in expiries[sender])
+
         for t in self.found:
             end_ms = t.due_ms if t.ending == "running" else t.end_ms
             start, end = room.points([self.point(t, t.start_ms), self.point(t, end_ms)])
@@ -211,8 +237,7 @@ class _Slopes:
             for t in own:
                 if t.ending == "running" and self.lanes.shows(t.due_ms):
                     self._label(room, t, t.due_ms, f"due at {format_ms(t.due_ms)}", style.SOFT_INK)
-            cut = [t for t in own if t.ending in ("reset", "stopped")]
-            cut = [t for t in cut if t.end_ms - t.start_ms > t.due_ms - t.end_ms]
+            cut = [t for t in own if is_close_call(t)]
             for t in sorted(cut, key=lambda t: t.due_ms - t.end_ms)[:1]:
                 text = f"{format_ms(t.due_ms - t.end_ms)} left"
                 self._label(room, t, t.end_ms, text, style.SOFT_INK)
@@ -232,7 +257,8 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     since = faults[0][0] if faults else lanes.start_ms
     names = timeline.actor_names(trace)
     expired = [t for t in found if t.ending == "expired" and t.end_ms >= since]
-    running = [t for t in found if t.ending == "running"]
+    running = [t for t in found if t.ending == "running" and lanes.shows(t.due_ms)]
+    order = "next" if any(t.ending == "expired" and t.end_ms < since for t in found) else "first"
 
     def first(among: Sequence[Timeout], one: str, several: str) -> str:
         times = [t.end_ms if among is expired else t.due_ms for t in among]
@@ -242,7 +268,7 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
             return f"{len(nodes)} nodes {several} together at {format_ms(at_ms)}"
         (node,) = nodes
         return (
-            f"{'the ' * (node > trace.nodes)}{names[node - 1]} {one} first, at {format_ms(at_ms)}"
+            f"{'the ' * (node > trace.nodes)}{names[node - 1]} {one} {order}, at {format_ms(at_ms)}"
         )
 
     if expired:
@@ -250,11 +276,19 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     elif running and not any(t.ending == "reset" and t.start_ms > since for t in found):
         state = first(running, "is due to time out", "are due to time out")
     else:
-        state = "no timeout expires" + " after that" * bool(faults)
+        state = f"no timeout expires from {'then' if faults else format_ms(since)} until "
+        state += format_ms(min(lanes.end_ms, trace.end_ms))
     if len(lanes.nodes) < trace.nodes:
         state = f"of the nodes shown, {state}"
     parts = [*(f"{what} at {format_ms(at)}" for at, what in faults), state]
     after = min((t.end_ms for t in expired), default=lanes.end_ms)
-    for reign in [r for r in timeline.reigns(trace) if after <= r.start_ms <= lanes.end_ms][:1]:
+    reigns = takeovers(trace, after, lanes.end_ms)
+    if len(reigns) > 1:
+        parts.append(f"after that, a leader takes over {len(reigns):,} times")
+    elif reigns:
+        (reign,) = reigns
+        for at_ms in healings(trace, since, reign.start_ms)[-1:]:
+            parts.append(f"the network heals at {format_ms(at_ms)}")
         parts.append(f"{names[reign.node - 1]} leads at {format_ms(reign.start_ms)}")
-    return capitalized("; ".join(parts))
+    gap = ";\n" if len("; ".join(parts)) > 95 else "; "
+    return capitalized(gap.join(filter(None, ["; ".join(parts[:2]), "; ".join(parts[2:])])))

@@ -15,16 +15,18 @@ from electionlab._util.call_errors import explained
 from electionlab._util.text import counted, listed, wrapped
 from electionlab.plot import charts, sizes, style
 from electionlab.plot.lanes import describe, make_lanes
+from electionlab.plot.layout import EDGE_IN
 from electionlab.plot.room import width_of
 from electionlab.plot.sizes import Size
-from electionlab.plot.titles import capitalized, format_ms, name_nodes
-from electionlab.traces.elections import Election, Tally, elections
+from electionlab.plot.titles import capitalized, format_ms, healings, name_nodes
+from electionlab.traces.elections import Election, Tally, elections, has_phases
 from electionlab.traces.trace import Trace
 
 # The height of a row in points, and the gap between two elections as a fraction of a row.
 _ROW, _GAP = 19.0, 0.5
 # About this many rows are drawn, and at most so many candidates of one election.
 _MAX_ROWS, _MAX_CANDIDATES = 20, 7
+_SMALLEST_FONT = 5
 _SUCCESSES = ("won", "chosen")
 
 
@@ -58,9 +60,9 @@ def plot_votes(
     - *abandoned*: its candidates gave up for another reason, such as finding a leader.
     - *still open*: the run ends before the election does.
 
-    A long run shows its first and last elections and prefers those with a winner. A line counts
-    the others by outcome. The election that ``initial_leader`` presumes is drawn only if there is
-    no other.
+    A long run shows its first and last elections and prefers those with a winner or with
+    acceptances. A line counts the others by outcome. The election that ``initial_leader`` presumes
+    is drawn only if there is no other.
 
     Args:
         trace: A run of Raft, RaftLog, Paxos, MultiPaxos or Zab.
@@ -84,7 +86,12 @@ def plot_votes(
     shown = _choose(found, _MAX_ROWS * share)
     groups = [(drawn, list(group)) for drawn, group in itertools.groupby(found, shown.__contains__)]
     height = max(sum(map(_height, shown)) + sum(not drawn for drawn, _ in groups), 1)
-    ax = style.axes_or_new(ax, 7.6, (height + 1) * _ROW / 72 / share)
+    letters = sum(len(name) + 1 for name in style.short_names(trace.labels, longest=13))
+    is_new, width = ax is None, min(max(5.2 + letters / 12, 7.4), 11.0)
+    ax = style.axes_or_new(ax, width, (height + 1) * _ROW / 72 / share)
+    if is_new and (fixed := sizes.current().width_in):
+        # There are no tick labels, so the table can use their margin.
+        ax.figure.subplots_adjust(left=EDGE_IN / fixed)
     table = _Table(ax, trace, shown, height)
     for drawn, group in groups:
         if drawn:
@@ -93,6 +100,8 @@ def plot_votes(
         else:
             table.skip(group)
     notes = [describe(trace), "each box is a voter"]
+    if table.font < _SMALLEST_FONT:
+        notes.append("trace.votes() has their names")
     if any(tally.uncounted for election in shown for tally in election.tallies):
         notes.append("dashed: lost, too late or still in flight")
     if title is None and not found:
@@ -112,10 +121,11 @@ def _choose(found: Sequence[Election], rows: float) -> list[Election]:
         return list(found)
     broken = [e for e in found if len(e.winners) > 1 or e.double_voters]
     won = [e for e in found if e.outcome in _SUCCESSES and e.word != "pre-vote"]
+    accepted = [e for e in reversed(found) if e.tallies[-1].kind == "acceptance"]
     from_both_ends = itertools.chain.from_iterable(zip(found, reversed(found), strict=True))
     chosen: list[Election] = []
     for election in dict.fromkeys(
-        [*broken[:1], *won[-1:], found[0], found[-1], *won, *from_both_ends]
+        [*broken[:1], *won[-1:], found[0], found[-1], *won, *accepted, *from_both_ends]
     ):
         rows -= _height(election)
         if rows < 0 and len(chosen) > 1:
@@ -135,11 +145,13 @@ class _Table:
         self.quorums = {tally.needed for tally in tallies}
         self.columns = max([1, *self.quorums, *(len(tally.voters) for tally in tallies)])
         width = 72 * charts.inches(ax)[0]
-        left = 26 + 9 * max((style.bold_width(_name(trace, e)) for e in shown), default=0)
-        left += max((width_of(self._row_name(tally)) for tally in tallies), default=0) + 14
+        left = max([62, *(9 * style.bold_width(_name(trace, e)) for e in shown)])
+        left += max((width_of(self._row_name(tally)) for tally in tallies), default=0) + 20
         longest = max(map(style.bold_width, self.names.values()))
-        self.unit = min(max(8 * longest + 12, 36), max(width - left - 170, 60) / self.columns)
-        self.font = min(style.FONT_SIZE + 0.5, 0.8 * self.unit / longest)
+        self.unit = min(
+            max(8 * longest + 12, 36), max(width - left - 95 - 9 * longest, 60) / self.columns
+        )
+        self.font = min(style.FONT_SIZE + 0.5, 0.76 * self.unit / longest)
         self.letters = max(int((width - left - self.columns * self.unit - 16) / 4.3), 20)
         self.left = -left / self.unit
         ax.set(xlim=(self.left, self.left + width / self.unit), ylim=(height, -1))
@@ -215,9 +227,9 @@ class _Table:
                 fill, edge, ink = style.NO, style.NO, "#FFFFFF"
             if voter not in arrived:
                 fill, ink, dashes = "#FFFFFF", style.SOFT_INK, "--"
-            box = Rectangle((x + 0.06, y - 0.41), 0.88, 0.82, fc=fill, ec=edge, ls=dashes, lw=0.8)
+            box = Rectangle((x + 0.08, y - 0.41), 0.84, 0.82, fc=fill, ec=edge, ls=dashes, lw=0.8)
             self.ax.add_artist(box).set_gid("vote")
-            if self.font >= 5:
+            if self.font >= _SMALLEST_FONT:
                 look = {"color": ink, "fontsize": self.font, "weight": "bold", "ha": "center"}
                 self._write(x + 0.5, y, self.names[voter], "voter", **look)
 
@@ -233,6 +245,12 @@ def _reasons(election: Election) -> Iterator[str]:
         yield f"{name_nodes(election.double_voters)} voted twice"
     if election.outcome == "chosen":
         yield "a quorum accepted in this ballot"
+    elif (
+        election.word == "round"
+        and not election.winners
+        and any(len(t.voters) >= t.needed for t in election.tallies)
+    ):
+        yield "the candidate has not taken over"
     elif election.outcome == "overtaken":
         yield f"by a higher {'term' if election.word == 'pre-vote' else election.word}"
     elif election.outcome == "refused":
@@ -276,7 +294,7 @@ def _headline(trace: Trace, found: Sequence[Election]) -> str:
         )
     elif len(wins) > 2:
         result = f"{counted(len(won), won[0].word)} are won"
-    elif any(tally.kind == "acceptance" for election in found for tally in election.tallies):
+    elif not won and has_phases(trace):
         result = "no ballot has a quorum of acceptances"
     else:
         result = listed(wins) or "nobody wins"
@@ -284,4 +302,7 @@ def _headline(trace: Trace, found: Sequence[Election]) -> str:
     if len(lost) == 1 and lost[0].word != "pre-vote":
         rest = f"{_name(trace, lost[0])} is {lost[0].outcome}"
     is_after = won and lost and lost[-1].start_ms < won[0].start_ms
-    return capitalized("; ".join(filter(None, [rest, result] if is_after else [result, rest])))
+    if is_after and healings(trace, lost[0].start_ms, won[0].start_ms):
+        result = f"after the network heals, {result}"
+    gap = ";\n" if len(rest + result) > 76 else "; "
+    return capitalized(gap.join(filter(None, [rest, result] if is_after else [result, rest])))

@@ -106,12 +106,11 @@ def elections(trace: Trace) -> list[Election]:
     Raises:
         ValueError: The protocol has no votes, or the trace is read-only.
     """
-    cast, run = votes.votes(trace), _Run(trace)
+    cast, cluster, run = votes.votes(trace), trace.replay(), _Run(trace)
     if votes.period(trace) == "round":
         found = list(_rounds(run, cast))
     else:
         found = [*_pre_votes(run), *_epochs(run, cast)]
-    cluster, phases = trace.replay(), _phase_quorums(trace)
     highest = max((e.epoch for e in found if e.word != "pre-vote"), default=0)
 
     def decisive_step(election: Election) -> int:
@@ -121,10 +120,12 @@ def elections(trace: Trace) -> list[Election]:
     for election in sorted(found, key=decisive_step):
         cluster.seek(decisive_step(election))
         for tally in election.tallies:
-            is_quorum = phases.get(tally.kind, cluster.has_quorum)
+            is_quorum = run.phases.get(tally.kind, cluster.has_quorum)
             tally.needed = _needed(tally, cluster, is_quorum)
             if tally.kind == "acceptance" and is_quorum(tally.voters):
                 election.outcome = "chosen"
+            elif tally.kind == "pre-vote" and tally.needed == 1:
+                election.winners[tally.candidate] = tally.start
         if not election.outcome:
             later = highest > election.epoch - (election.word == "pre-vote")
             election.outcome = "won" if election.winners else _loss(run, election, is_quorum, later)
@@ -140,6 +141,13 @@ class _Run:
         for row in votes.own_rows(trace, "view"):
             self.views[row.node].append(row)
         self.notes = list(votes.own_rows(trace, "note"))
+        #: The step in which each node of Paxos learns the value, after which it votes no more.
+        self.learned = {
+            row.node: row.step
+            for row in self.notes
+            if row.note in ("learns_value_chosen", "hears_value_chosen")
+        }
+        self.phases = _phase_quorums(trace)
         self._cuts = timeline.cut_changes(trace)
         c, code = trace._columns, trace._row_kinds.index
 
@@ -205,10 +213,11 @@ def _epochs(run: _Run, cast: list[votes.Vote]) -> list[Election]:
         if math.isnan(vote.time_ms):
             election.winners[vote.candidate] = vote.step
         elif vote.voter == vote.candidate:
+            learned = run.learned.get(vote.voter, 0)
             # The step that ends a candidacy may still have counted a vote.
-            tally.end = end_of(vote) + 1
+            tally.end = min(end_of(vote), learned if learned >= vote.step else math.inf) + 1
     # In single-decree Paxos, the leader is the chosen value and need not have won a ballot.
-    if not _has_phases(trace):
+    if not has_phases(trace):
         for row in votes.own_rows(trace, "leader"):
             if row.epoch in found:
                 found[row.epoch].winners.setdefault(row.node, row.step)
@@ -245,8 +254,8 @@ def _pre_votes(run: _Run) -> Iterator[Election]:
             ),
         )
 
-    for row in votes.own_rows(run.trace, "note", messages=("PreVoteReply",)):
-        if row.note == "starts_pre_vote" and row.role == "follower":
+    for row in votes.own_rows(run.trace, "note", "deliver", messages=("PreVoteReply",)):
+        if row.note == "starts_pre_vote":
             if row.node in latest:
                 tally = latest[row.node].tallies[0]
                 tally.end = min(tally.end, row.step)
@@ -256,6 +265,10 @@ def _pre_votes(run: _Run) -> Iterator[Election]:
         elif row.note == "wins_pre_vote" and row.node in latest:
             latest[row.node].winners[row.node] = row.step
             latest[row.node].tallies[0].end = math.inf
+        elif row.kind == "deliver" and row.message_kind == "PreVoteReply" and row.node in latest:
+            # A late answer to an earlier request for the same term counts too.
+            if row.fields["granted"] and row.fields["next_term"] == latest[row.node].epoch:
+                run.add_vote(latest[row.node].tallies[0], row.peer, row.step)
         elif row.kind == "send" and row.peer in latest:
             tally = latest[row.peer].tallies[0]
             if row.fields["next_term"] != latest[row.peer].epoch:
@@ -287,6 +300,11 @@ def _rounds(run: _Run, cast: list[votes.Vote]) -> Iterator[Election]:
         if not isinstance(event, votes.Vote):
             if event.note == "wins_vote" and event.node in looking:
                 looking[event.node].winners[event.node] = event.step
+            elif event.note == "wins_vote":
+                # A lone node sends its vote to nobody.
+                own = {event.node: event.step}
+                tally = Tally(event.node, "vote", event.step, voters=own)
+                yield Election("round", 1, event.time_ms, [tally], own)
             leave(event.node, event.step)
             continue
         if event.epoch not in current:
@@ -309,7 +327,8 @@ def _rounds(run: _Run, cast: list[votes.Vote]) -> Iterator[Election]:
         election.tallies = [tally for tally in election.tallies if tally.voters]
 
 
-def _has_phases(trace: Trace) -> bool:
+def has_phases(trace: Trace) -> bool:
+    """Whether a ballot needs a quorum of acceptances after its quorum of promises."""
     return "accept_quorum" in trace.recipe["protocol"]["options"]
 
 
@@ -323,7 +342,7 @@ def _phase_quorums(trace: Trace) -> dict[str, IsQuorum]:
         cluster = _core.Cluster(trace.protocol, trace.nodes, relaxed, config, False)
         return lambda nodes: cluster._forms_quorum(list(nodes))
 
-    if not _has_phases(trace):
+    if not has_phases(trace):
         return {}
     return {"promise": without("accept_quorum"), "acceptance": without("prepare_quorum")}
 
@@ -375,8 +394,14 @@ def _loss(run: _Run, election: Election, is_quorum: IsQuorum, has_later: bool) -
         if is_hopeless(lambda tally: voted | tally.refusers):
             return "refused"
         ahead = {n for n, views in run.views.items() if views and views[-1].epoch > election.epoch}
+        # In Paxos, a promise is of no use if its node can no longer accept.
+        can_accept = run.phases.get("acceptance")
+        if can_accept and not is_accepting and not can_accept(everyone - ahead):
+            return "overtaken"
         if is_hopeless(lambda _: voted | ahead):
             return "overtaken"
+        if is_accepting and is_hopeless(lambda _: ahead | set(run.learned)):
+            return "abandoned"
     if end == math.inf or is_accepting:
         return "still open"
     return "overtaken" if has_later and election.word in ("term", "ballot") else "abandoned"

@@ -80,12 +80,14 @@ def timeouts(trace: Trace, nodes: Collection[int], start_ms: float, end_ms: floa
     for row in np.flatnonzero(wanted).tolist():
         events[int(c["step"][row]), int(c["node"][row])].append(row)
     found: list[Timeout] = []
+    keys: set[_Key] = set()
     running: dict[int, dict[_Key, Timeout]] = {node: {} for node in nodes}
     moments: dict[tuple[int, int], list[int]] = {(first, node): [] for node in nodes}
     for (step, node), rows in (moments | events).items():
         cluster.seek(step)
         now, own = float(times[rows[0]]) if rows else start_ms, running[node]
         due = _deadlines(cluster, trace.labels[node - 1], timers)
+        keys.update(due)
         for key, timeout in list(own.items()):
             if ending := _ending(trace, rows, key, timeout, due.get(key)):
                 timeout.ending, timeout.end_ms = ending, min(now, timeout.due_ms)
@@ -101,22 +103,31 @@ def timeouts(trace: Trace, nodes: Collection[int], start_ms: float, end_ms: floa
     for timeout in found:
         if timeout.ending == "running" and timeout.due_ms < end_ms:
             timeout.ending, timeout.end_ms = "expired", timeout.due_ms
-    return found
+    # If a protocol shows a timer as a lease, it decides nothing at a node without the lease.
+    idle = {_timer_name(key.timer) for key in keys if key.name != _timer_name(key.timer)}
+    return [timeout for timeout in found if timeout.name not in idle]
+
+
+def _timer_name(timer: str) -> str:
+    return f"{timer.replace('_', ' ')} timer"
 
 
 def _deadlines(cluster: Cluster, node: Label, timers: Collection[str]) -> dict[_Key, float]:
     """Returns when a node's timers are due, and the countdowns that its protocol shows."""
     due: dict[_Key, float] = {
-        _Key(f"{event.timer.replace('_', ' ')} timer", event.timer, event.peer): event.at_ms
+        _Key(_timer_name(event.timer), event.timer, event.peer): event.at_ms
         for event in cluster.pending
         if event.timer in timers and event.node == node and event.kind == "timer"
     }
     values: list[dict[str, Any]] = cluster._shown(node)["values"]
     for value in values:
         timed = (value.get("items") or [value])[0]
-        if "until_ms" in timed and timed["until_ms"] not in due.values():
+        if "until_ms" in timed:
             name = f"first of the {value['name']}" if "items" in value else value["name"]
-            due[_Key(name, "", timed.get("node"))] = timed["until_ms"]
+            same = (key for key in due if due[key] == timed["until_ms"])
+            key = next(same, _Key(name, "", timed.get("node")))
+            due.pop(key, None)
+            due[key._replace(name=name)] = timed["until_ms"]
     return due
 
 

@@ -58,6 +58,9 @@ def swept(*nodes: int) -> el.sweeps.Sweep:
 DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
     "space_time": lambda cluster, size: cluster.trace.plot(size=size),
     "roles": lambda cluster, size: cluster.trace.plot_roles(size=size),
+    "timeouts": lambda cluster, size: cluster.trace.plot_timeouts(size=size),
+    "votes": lambda cluster, size: cluster.trace.plot_votes(size=size),
+    "histogram": lambda cluster, size: swept(3, 5).plot_histogram(size=size),
     "ring": lambda cluster, size: cluster.plot(size=size),
     "ecdf": lambda cluster, size: plot.plot_ecdf([1.0, 2.0], size=size),
     "lines": lambda cluster, size: swept(3, 5).plot_lines("nodes", "agreed_ms", size=size),
@@ -83,7 +86,7 @@ def test_a_figure_has_the_width_that_was_asked_for(
     assert figure.dpi == form.dpi
     figure.canvas.draw()
     legend = ax.get_legend()
-    if name in ("space_time", "roles", "ring", "museum", "case") or (name, size) == (
+    if name in ("space_time", "roles", "votes", "ring", "museum", "case") or (name, size) == (
         "lines",
         "slide",
     ):
