@@ -40,6 +40,7 @@ from electionlab.plot.titles import (
     faults_of,
     format_ms,
     healings,
+    name_nodes,
     takeovers,
 )
 from electionlab.traces import timeline
@@ -85,8 +86,8 @@ def plot_timeouts(
         ax: Axes to draw on, or None for a new figure.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         start_ms: The first time to show. By default, the start of the run.
-        end_ms: The last time to show. By default, the end of the run. If the run ends without an
-            agreed and reachable leader, the axis goes on until the running timeouts are due.
+        end_ms: The last time to show. By default, the end of the run. If the run ends without a
+            reachable leader, the axis goes on until the running timeouts are due.
         nodes: The members and services to draw, from top to bottom. By default, all of them, and
             a ring or a line in its order.
         title: The title. By default, it says who times out first.
@@ -107,7 +108,7 @@ def plot_timeouts(
             "fire when the checker chooses; trace.plot() shows the order of its steps"
         )
     right = _right_end(lanes, found) if end_ms is None else lanes.end_ms
-    lanes = dataclasses.replace(lanes, end_ms=right, headroom=0.28)
+    lanes = dataclasses.replace(lanes, end_ms=right, headroom=0.22)
     ax = new_axes(ax, lanes, 0.72 if len(lanes.nodes) <= 12 else 0.4)
     draw_axes(ax, lanes)
     names = draw_marks(ax, lanes) + draw_bars(ax, lanes)
@@ -128,7 +129,7 @@ def plot_timeouts(
 def _right_end(lanes: Lanes, found: Sequence[Timeout]) -> float:
     """Returns an end of the axis that shows when the running timeouts are due, if that matters."""
     diagnosis = next(diagnoses(lanes.trace, [lanes.end_ms]))
-    if diagnosis and diagnosis.state in ("agreed", "decided"):
+    if diagnosis and diagnosis.state in ("agreed", "disputed", "decided"):
         return lanes.end_ms
     due = [t.due_ms for t in found if t.ending == "running"]
     return max([lanes.end_ms, *(at + 0.03 * (at - lanes.start_ms) for at in due)])
@@ -214,7 +215,7 @@ class _Slopes:
         return entries
 
     def write_labels(self, room: Room) -> None:
-        """Writes the times of expiries, and what was left of each node's closest call."""
+        """Writes the times of expiries, and what was left of each node's closest calls."""
         trace, expiries = self.lanes.trace, collections.defaultdict(list)
         for t in self.found:
             if t.ending == "expired" and t.node <= trace.nodes:
@@ -238,7 +239,7 @@ class _Slopes:
                 if t.ending == "running" and self.lanes.shows(t.due_ms):
                     self._label(room, t, t.due_ms, f"due at {format_ms(t.due_ms)}", style.SOFT_INK)
             cut = [t for t in own if is_close_call(t)]
-            for t in sorted(cut, key=lambda t: t.due_ms - t.end_ms)[:1]:
+            for t in sorted(cut, key=lambda t: t.due_ms - t.end_ms)[:2]:
                 text = f"{format_ms(t.due_ms - t.end_ms)} left"
                 self._label(room, t, t.end_ms, text, style.SOFT_INK)
 
@@ -265,7 +266,8 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
         at_ms = min(times)
         nodes = {t.node for t, at in zip(among, times, strict=True) if at == at_ms}
         if len(nodes) > 1:
-            return f"{len(nodes)} nodes {several} together at {format_ms(at_ms)}"
+            who = name_nodes([trace.labels[node - 1] for node in sorted(nodes)])
+            return f"{who} {several} together at {format_ms(at_ms)}"
         (node,) = nodes
         return (
             f"{'the ' * (node > trace.nodes)}{names[node - 1]} {one} {order}, at {format_ms(at_ms)}"
@@ -290,5 +292,9 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
         for at_ms in healings(trace, since, reign.start_ms)[-1:]:
             parts.append(f"the network heals at {format_ms(at_ms)}")
         parts.append(f"{names[reign.node - 1]} leads at {format_ms(reign.start_ms)}")
+        spans = timeline.role_spans(trace)
+        acting = (s for s in spans if s.start_ms < reign.start_ms < s.end_ms and s.role == "leader")
+        if rival := next((span.node for span in acting if span.node != reign.node), 0):
+            parts[-1] += f", while {names[rival - 1]} still does"
     gap = ";\n" if len("; ".join(parts)) > 95 else "; "
     return capitalized(gap.join(filter(None, ["; ".join(parts[:2]), "; ".join(parts[2:])])))

@@ -306,7 +306,7 @@ def test_zoom_reaches_the_election_that_the_messages_begin() -> None:
 
 
 def test_a_title_counts_frequent_takeovers_although_leaders_overlap() -> None:
-    cluster = el.Cluster(el.Raft(5), network=el.Network(loss_probability=0.4), seed=1)
+    cluster = el.Cluster(el.Raft(5), network=el.Network(loss_probability=0.55), seed=1)
     cluster.run(until=5000)
     assert cluster.metrics["split_brain_ms"] > 0
     assert f" {cluster.metrics['leaderships']} times" in headline(cluster.trace, 0, 5000)
