@@ -215,9 +215,8 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
     for cell in list(tree.findall(nodes.container)):
         if cell.get("nb_element") != "cell_code":
             continue
-        title = re.search(r'title ?= ?"(.*?)"', cell[0].astext())
         for image in cell.findall(nodes.image):
-            image["alt"] = title[1] if title else "The picture that this cell shows"
+            image["alt"] = "The picture that this cell shows"
         if "el.exercises.check(" in cell[0].astext():
             cell[1:] = []
             purpose = "check your answer"
