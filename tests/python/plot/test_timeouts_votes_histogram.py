@@ -306,10 +306,14 @@ def test_zoom_reaches_the_election_that_the_messages_begin() -> None:
 
 
 def test_a_title_counts_frequent_takeovers_although_leaders_overlap() -> None:
-    cluster = el.Cluster(el.Raft(5), network=el.Network(loss_probability=0.55), seed=1)
-    cluster.run(until=5000)
+    cluster = el.Cluster(el.Raft(5), seed=1)
+    for _ in range(4):
+        cluster.run_for(500)
+        cluster.isolate("leader")
+        cluster.run_until_new_leader()
+        cluster.heal()
     assert cluster.metrics["split_brain_ms"] > 0
-    assert f" {cluster.metrics['leaderships']} times" in headline(cluster.trace, 0, 5000)
+    assert f" {cluster.metrics['leaderships']} times" in headline(cluster.trace, 0, cluster.now)
 
 
 def test_a_title_says_that_the_partition_healed_before_the_election() -> None:
