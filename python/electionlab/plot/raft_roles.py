@@ -43,9 +43,9 @@ def plot_raft_roles(*, ax: Axes | None = None, size: Size | None = None) -> Axes
         look = ROLES[role]
         ax.bar(x, 0.52, 1.34, -0.26, color=look.colour, edgecolor=look.edge)
         style.write(ax, x, 0, role, color=look.text, fontsize=11, weight="bold", **centred)
-    for cause, position, start, end, curvature in _TRANSITIONS:
+    for cause, (left, up), start, end, curvature in _TRANSITIONS:
         arrow = {"arrowstyle": "-|>", "connectionstyle": f"arc3,rad={curvature}", "color": SOFT_INK}
         ax.annotate("", end, start, arrowprops=arrow)
-        style.write(ax, *position, cause, color=INK, fontsize=9, **centred)
+        style.write(ax, left, up, cause, color=INK, fontsize=9, **centred)
     style.write_title(ax, "A Raft node becomes leader only by way of an election")
     return ax
