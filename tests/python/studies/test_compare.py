@@ -504,7 +504,7 @@ def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) 
     assert FAMILIAR["raft"] == ("medium", "strong", "medium")
     assert familiar.loc["bully", "runs with two leaders in one epoch"] == "no epochs"
     assert familiar.loc["raft", "runs with two leaders in one epoch"] == "0 % [0, 16.1]"
-    assert familiar.loc["bully", "growth"].endswith(" n^2")
+    assert str(three.orders["bully"]).endswith(" n^2")
     for name in familiar.index:
         for column, measure, fault, unit in (
             ("messages per failover", "failover_messages", "", 1),

@@ -327,7 +327,6 @@ class Comparison:
                     "messages per failover": _measurement_text(
                         self.measurement(name, "failover_messages")
                     ),
-                    "growth": str(self.orders[name]),
                     "claimed consistency": consistency,
                     "time with two leaders in partitions": _percent_text(both),
                     "runs with two leaders in one epoch": (
