@@ -1,153 +1,200 @@
-"""What the prose and the typed titles of the notebooks say is true of their own runs."""
+"""What the notebooks say is true of their runs, also after the changes that they suggest."""
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-from typing import Any
+import re
+from itertools import combinations, permutations
 
 import matplotlib.pyplot as plt
-import nbformat
+import pytest
 
 import electionlab as el
-from tests.support import ROOT
+from tests.docs.student import is_empty, notebook
+
+each_notebook = pytest.mark.parametrize("number", range(10))
 
 
-def variables_of(
-    lesson: int, until: str | None = None, edits: dict[str, str] | None = None
-) -> SimpleNamespace:
-    """Runs a notebook, with a student's ``edits``, up to the cell that defines ``until``."""
-    (path,) = ROOT.glob(f"notebooks/{lesson:02}_*.ipynb")
-    names: dict[str, Any] = {}
-    for cell in nbformat.read(path, 4).cells:
-        if cell.cell_type == "code" and until not in names:
-            for old, new in (edits or {}).items():
-                cell.source = cell.source.replace(old, new)
-            exec(cell.source, names)
-            plt.close("all")
-    return SimpleNamespace(**names)
+@each_notebook
+def test_every_suggested_change_runs_and_has_an_effect(number: int) -> None:
+    book = notebook(number)
+    assert book.suggested
+    for _, new, end in book.suggestions():
+        changed, before = book.suggested[new], book.outcomes[:end]
+        printed = "".join(outcome.printed for outcome in before)
+        titles = {title for outcome in before for title in outcome.titles}
+        assert not printed.endswith(changed.printed) or set(changed.titles) - titles, new
 
 
-def test_the_tour_has_a_slow_detection_and_two_leaders_of_different_terms() -> None:
-    book = variables_of(0)
-    assert book.failover.detection_ms > book.failover.election_ms
+@each_notebook
+@pytest.mark.parametrize("seed", [2, 1229])
+def test_every_picture_shows_something_with_another_seed(number: int, seed: int) -> None:
+    book = notebook(number)
+    assert len(book.with_seed(seed).titles) == sum(book.draws)
+
+
+def test_a_picture_without_roles_and_messages_counts_as_empty() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run(until=100)
+    assert is_empty(cluster.trace.plot())
+    plt.close("all")
+
+
+@pytest.mark.parametrize(
+    ("number", "old", "new", "claim"),
+    [
+        (1, "one_way_delay_ms=400", "one_way_delay_ms=100", "node 2"),
+        (2, 'mutations={"no_log_check"}', "", "overwritten"),
+        (2, 'mutations={"double_vote"}', "", "twice"),
+        (4, "nodes=5), leader=1).trace", "nodes=5), leader=3).trace", "both lead"),
+        (5, '{"proposes_own_value"}', "set()", "Bob"),
+        (6, "step_down_on_disconnect=False", "step_down_on_disconnect=True", "both lead"),
+        (7, '400, fencing="token"', '400, fencing="none"', "refuses"),
+    ],
+)
+def test_a_title_drops_its_claim_when_the_cause_is_removed(
+    number: int, old: str, new: str, claim: str
+) -> None:
+    assert claim in notebook(number).after(old).titles[0]
+    assert claim not in notebook(number).changed(old, new).titles[0]
+
+
+def test_the_tour_has_a_slow_detection_two_leaders_and_a_bug_that_can_be_removed() -> None:
+    book, changed = notebook(0).after(), notebook(0).suggested
+    for run in (book, changed["seed=8"]):
+        assert run.failover.detection_ms > 5 * run.failover.election_ms
     assert book.split.metrics["split_brain_ms"] > 0
     assert not book.split.violations
     assert book.split.node(1).role == "follower"
+    assert book.result.violated
+    assert not changed["mutations=set()"].result.violated
 
 
-def test_bully_and_rings_cost_what_their_formulas_say() -> None:
-    book = variables_of(1)
+def test_bully_and_rings_cost_what_the_notebook_predicts() -> None:
+    changed, book = notebook(1).suggested, notebook(1).after()
     for m in range(1, 10):
-        election = el.classroom.run_election(el.Bully(10), noticed_by=10 - m)
-        assert election.messages["Election"] == m * (m + 1) // 2
-        assert election.total_messages == m * m + 10 - 2
-    assert (book.best, book.worst) == (2 * book.n - 1, book.n * (book.n + 1) // 2)
-    assert book.back.leader == 3
-    while len(book.late.acting_leaders) < 2:
-        book.late.seek(book.late.event_count - 1)
-    assert set(book.late.acting_leaders) == {2, 3}
+        sent = book.run_election(el.Bully(10), noticed_by=10 - m).total_messages
+        assert sent == book.bully_messages(10, 10 - m) == m * m + 10 - 2
+    for order in map(list, permutations(range(1, 5))):
+        assert book.hops(order) == book.run_election(el.ChangRoberts(order)).messages["Election"]
+    lists = [e for e in changed["until=95"].ring.pending if e.message_kind == "Election"]
+    assert [(event.peer, event.node) for event in lists] == [(4, 1)]
+    assert book.late.metrics["split_brain_ms"] > 0
+    assert changed["one_way_delay_ms=100"].late.metrics["candidacies"] == 0
 
 
-def test_raft_needs_a_majority_and_a_new_enough_log() -> None:
-    book = variables_of(2)
-    for nodes in range(3, 8):
-        for crashes in range(4):
-            assert bool(book.survive(nodes, crashes)[1].leader) == (2 * crashes < nodes)
-    answers = book.commit_without_node_3().trace.answers()
-    assert list(answers["outcome"]) == ["applied"] * 6
-    assert (book.stale.node(3).role, book.broken.leader) == ("candidate", 3)
-    assert not book.stale.node(2).disk["voted_for"]
-    for value in map(str, range(101, 107)):
-        assert [n for n, log in book.broken.logs.items() if value in [e.label for e in log]] == [1]
-    assert "leader_completeness" in {each["invariant"] for each in book.broken.violations}
+def test_raft_needs_one_vote_for_each_node_and_a_new_enough_log() -> None:
+    real, book = notebook(2).suggested["mutations=set()"].shop, notebook(2).after()
+    assert len(book.race(el.Raft(5)).acting_leaders) == 1
+    assert (book.shop.leader, real.leader) == (3, 2)
+    for node in (2, 3):
+        assert [entry.value for entry in book.shop.logs[node] if entry.value] == []
+        assert [entry.value for entry in real.logs[node] if entry.value] == [101, 102, 103]
+    for node, voters in el.classroom.who_can_win(book.logs).votes.items():
+        assert book.votes_for(node, book.logs) == len(voters)
 
 
-def test_narrow_ranges_split_votes_and_the_median_prefers_a_narrower_one_than_p99() -> None:
-    book = variables_of(3)
-    assert book.crash()[1].leader is None
-    assert all(book.crash(300, seed)[1].leader for seed in range(1, 11))
-
-    def best(statistic: str) -> Any:
-        points = {each: book.result.at(election_timeout_ms=each) for each in book.ranges}
-        return min(points, key=lambda each: points[each].estimate("agreed_ms", statistic).value)
-
-    assert best("median") < best("p99") < book.ranges[-1]
-    shorter = el.sweeps.needless_elections(el.Raft(5), book.lossy, relative_error=0.1)
-    assert 70 < shorter.value / book.rate.value < 140
+def test_stepping_through_five_nodes_counts_the_votes_of_five() -> None:
+    book = notebook(2)
+    first = next(index for index, code in enumerate(book.code) if "Raft(nodes=3)" in code)
+    last = max(index for index, code in enumerate(book.code) if code == "step()")
+    cells = [code.replace("nodes=3", "nodes=5") for code in book.code[first : last + 1]]
+    outcome = book.run([*cells, "while not cluster.leader: step()"], {"el": el})
+    assert "3 of 5" in outcome.printed
+    assert "of 3" not in outcome.printed + outcome.titles[0]
 
 
-def test_quorums_pre_vote_and_check_quorum_each_prevent_their_fault() -> None:
-    book = variables_of(4)
-    runs = [book.cut_in_two(el.Bully(5), 5), book.cut_in_two(el.Raft(5), 3)]
-    overlaps = [run.metrics["split_brain_ms"] > 0 for run in (book.minority, *runs, book.checked)]
-    assert overlaps == [True, True, False, True]
-    assert book.checked.metrics["split_brain_ms"] < book.minority.metrics["split_brain_ms"] / 10
-    assert len(book.split_six()[1].acting_leaders) == 2
-    assert [len(book.split_six(4, cut)[1].acting_leaders) for cut in range(1, 6)] == [1, 1, 0, 1, 1]
-    assert book.changes > 2
-    assert book.plain.node(1).role == "follower"
-    assert book.cut_one_link(pre_vote=True).metrics["leader_changes"] == 0
-    assert book.starved(pre_vote=True).leader == 4
-    assert book.starved().leader in {1, 2, 3}
-    assert book.starved(pre_vote=True, check_quorum=True).leader in {1, 2, 3}
+def test_split_votes_and_needless_elections_are_as_frequent_as_predicted() -> None:
+    changed, book = notebook(3).suggested, notebook(3).after()
+    for outcome in (notebook(3).after("delay = 10"), changed["delay = 4"]):
+        shares = [int(share) for share in re.findall(r"(\d+)%", outcome.printed)]
+        assert len(shares) == 8
+        assert shares[::2] == pytest.approx(shares[1::2], abs=4)
+    assert book.hurried.failovers[0].agreed_ms > 1000
+    narrow, usual = (
+        changed["(150, 200)"].result.at(election_timeout_ms=(150, high)).estimate
+        for high in (200, 300)
+    )
+    assert narrow("agreed_ms", "median").high < usual("agreed_ms", "median").low
+    assert narrow("agreed_ms", "p99").low > usual("agreed_ms", "p99").high
+    assert book.cluster.metrics["leader_changes"] > 0
+    assert book.ours == pytest.approx(book.real, rel=0.2)
+    best = [run.choice.best.values for run in (book, changed["tolerated_per_month=200"])]
+    assert [values["election_timeout_ms"] for values in best] == [(200, 350), (150, 300)]
 
 
-def test_a_duel_ends_with_a_backoff_above_the_delay_and_a_chosen_value_stays() -> None:
-    book = variables_of(5)
-    assert [ms for ms in range(21) if book.back_off(ms)[1].leader] == [*range(11, 21)]
-    assert 220 < sum(ms > min(book.times_ms) for ms in book.times_ms) < 280
-    assert variables_of(5, "later").cluster.node(3).leader == 1
-    assert len(variables_of(5, "half").cluster.acting_leaders) == 2
+def test_only_intersecting_quorums_refuse_a_second_leader() -> None:
+    changed, book = notebook(4).suggested, notebook(4).after()
+    for size in range(2, 7):
+        most = max(len(book.split_six(size, left).acting_leaders) for left in range(1, 6))
+        assert book.is_safe(combinations(range(6), size)) == (most < 2) == (size >= 4)
+    runs = [(el.Bully(5), 5), (el.Raft(5), 5), (el.Raft(5), 1)]
+    assert [len(book.cut_in_two(*run).acting_leaders) for run in runs] == [2, 1, 2]
+    logs = book.sell_twice().logs.values()
+    assert {(log[-1].value, log[-1].committed) for log in logs} == {("Ann", False), ("Bob", True)}
+    assert book.cluster.metrics["leader_changes"] > 2
+    assert changed["pre_vote=True"].cluster.metrics["leader_changes"] == 0
 
 
-def test_the_recipe_needs_no_majority_but_both_of_its_precautions() -> None:
-    book = variables_of(6, "naive")
-    assert [book.crash(count)[1].leader for count in range(5)] == [1, 2, 3, 4, 5]
-    assert [book.wake(watch)[1] for watch in ("leader", "predecessor")] == [4, 1]
-    assert book.failover.detection_ms > 10 * book.failover.election_ms
-    znodes = book.cluster.node(3).disk["service"]["znodes"]
-    assert sum(znode["path"].startswith("/election/1.") for znode in znodes) == 2
-    assert book.cluster.leader is None
-    assert set(variables_of(6, "stubborn").cluster.acting_leaders) == {1, 2}
-    assert variables_of(6, "naive", {"=False": "=True"}).cluster.leader == 1
-    metrics = variables_of(6, "stubborn", {"=False": "=True"}).cluster.metrics
-    assert metrics["split_brain_ms"] == 0 < metrics["no_leader_ms"]
+def test_a_value_is_chosen_only_by_a_majority_in_the_same_ballot() -> None:
+    duel = notebook(5).after("until=80").cluster
+    accepted = [duel.shown_values(node)["accepted"].split(" in ") for node in (1, 2)]
+    values, ballots = map(set, zip(*accepted, strict=True))
+    assert (values, len(ballots), duel.leader) == ({"2"}, 2, None)
+
+
+def test_a_chosen_value_stays_and_a_duel_ends_as_predicted() -> None:
+    changed, book = notebook(5).suggested, notebook(5).after()
+    chosen = [run.bob_comes_late(set()).diagnosis.fields for run in (book, changed["until=15"])]
+    assert [fields["value"] for fields in chosen] == ["Ann", "Bob"]
+    for backoff_ms in range(21):
+        assert book.ends_duel(backoff_ms) == bool(book.back_off(backoff_ms)[1].leader)
+    for run in (book, changed["longest = 12"]):
+        assert run.slow == pytest.approx(10 / run.longest, abs=0.03)
+        assert min(run.times) == 45
+
+
+def test_the_recipe_needs_no_majority_but_a_leader_that_steps_down() -> None:
+    changed, book = notebook(6).suggested, notebook(6).after()
+    assert [book.crash_the_first(count)[1].leader for count in range(5)] == [1, 2, 3, 4, 5]
+    assert notebook(6).after("trusting").cluster.acting_leaders == [1, 2]
+    metrics = changed["step_down_on_disconnect=True"].cluster.metrics
+    assert metrics["split_brain_ms"] == 0
+    assert 100 < metrics["no_leader_ms"] < 180
+    for run in (book, changed["(2, 2, 4)"]):
+        assert run.best_server(run.histories) == run.cluster.leader
 
 
 def test_tokens_stop_stale_writes_and_a_drift_bound_stops_overlaps() -> None:
-    book = variables_of(7)
-    assert book.paused(400).leader == 2
+    changed, book = notebook(7).suggested, notebook(7).after()
     assert [book.paused(400, ms).resource["stale"] for ms in (150, 450)] == [1, 0]
-    for lease_ms in range(100, 451, 50):
-        stale = [book.paused(640, lease_ms, how).resource["stale"] for how in ("none", "token")]
+    for ttl_ms in range(100, 451, 50):
+        stale = [book.paused(640, ttl_ms, how).resource["stale"] for how in ("none", "token")]
         assert stale == [1, 0]
-    runs = [book.cluster, book.cut_off(book.ahead), book.cut_off(book.slow), book.careful]
-    assert [run.metrics["split_brain_ms"] > 0 for run in runs] == [False, False, True, False]
+    leases = [book.lease, book.careful, changed["drift_bound_ppm=50_000"].careful]
+    overlaps = [book.cut_off(lease, book.slow).metrics["split_brain_ms"] for lease in leases]
+    assert 10 <= book.overstay_ms(1000, 0.8) - overlaps[0] <= 20
+    assert overlaps[1] == 0 < overlaps[2]
 
 
 def test_the_checker_finds_the_second_vote_that_random_runs_miss() -> None:
-    book = variables_of(8)
+    changed, book = notebook(8).suggested, notebook(8).after()
     assert book.failed == 0
-    assert 0 < variables_of(8, "failed", {"Raft(5": "Raft(3", "_ms=20": "_ms=50"}).failed < 40
-    runs = [book.replay(step)[1] for step in range(1, book.steps + 1)]
-    assert [run.node(2)["voted_for"] for run in runs] == [None, None, 1, None, 3, 3, 3]
+    runs = [book.replay(step)[1] for step in range(1, 8)]
+    assert [run.node(2).voted_for for run in runs] == [None, None, 1, None, 3, 3, 3]
     assert [runs[-1].node(node).epoch for node in runs[-1].acting_leaders] == [1, 1]
-    assert not el.check(book.small, "one_leader_per_epoch", bounds=book.one_term).violated
-    last = book.result.counterexample.states[-1]
+    before, last = book.checked.counterexample.states[-2:]
     assert {last.node(node)["epoch"] for node in last.leaders} == {1, 2}
-    before = book.found.states[-2]  # the vote is late, so the newer term has its leader first
-    assert [before.node(node)["epoch"] for node in before.leaders] == [2]
-    assert (book.lower, book.higher) == (2, 3)
+    assert [before.node(node)["epoch"] for node in before.leaders] == [2]  # the vote is late
+    assert not changed["epoch=1"].checked.violated
 
 
-def test_the_timeout_decides_the_speed_and_the_stability() -> None:
-    book = variables_of(9)
-    measured = book.four().measurement
-    for name in book.names:
-        noticing, electing = (measured(name, f"{of}_ms_p50") for of in ("detection", "election"))
-        assert noticing.value > 50 * electing.value
-    assert min(book.split["Raft"], book.split["Paxos"]) > 0
-    unsafe = measured("raft", "runs_with_two_leaders_in_one_epoch", "partition")
-    assert (book.runs, unsafe.value, round(unsafe.high, 2)) == (20, 0, 0.16)
-    changes = list(book.changes.values())
-    assert changes == sorted(set(changes), reverse=True)
+def test_a_longer_timeout_slows_only_the_detection_unless_nodes_poll_for_a_lease() -> None:
+    changed, book = notebook(9).suggested, notebook(9).after()
+    for name in book.six:
+        rests = []
+        for run in (book, changed["timeout=5000"]):
+            trials = run.crashes.at(protocol=name)
+            noticing, total = (trials.column(of).mean() for of in ("detection_ms", "agreed_ms"))
+            assert noticing > 0.8 * total
+            rests.append(total - noticing)
+        assert (rests[1] > 1.2 * rests[0]) == (name == "Lease")

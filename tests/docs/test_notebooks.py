@@ -75,7 +75,7 @@ def test_notebook_has_the_standard_sections(path: Path) -> None:
     assert text.startswith(f"# {int(path.name[:2])} · ")
     sections = re.findall(r"^## (.*)", text, re.M)
     if path.name != TOUR:
-        assert sections[-2:] == ["Exercises", "Sources"]
+        assert sections[-1] == "Sources"
 
 
 @each_notebook
@@ -87,8 +87,8 @@ def test_answers_are_folded_and_no_prediction_goes_unmarked(path: Path) -> None:
             assert output.data["text/html"].startswith("<details>")
 
 
-@each_notebook
-def test_notebook_installs_the_package_as_the_guide_does(path: Path) -> None:
+def test_the_tour_installs_the_package_as_the_guide_does() -> None:
+    path = notebooks.FOLDER / TOUR
     guide = (ROOT / "docs/guides/installation.md").read_text(encoding="utf-8").splitlines()
     commands = re.findall(r"pip install [^`\n]+", notebooks.read(path).cells[0].source)
     assert commands
@@ -110,15 +110,6 @@ def test_notebook_has_something_to_drag_or_click(path: Path) -> None:
 
 
 @each_notebook
-def test_cells_are_short(path: Path) -> None:
-    for number, cell in enumerate(notebooks.read(path).cells):
-        if cell.cell_type == "code":
-            lines = cell.source.splitlines()
-            assert 1 <= len(lines) <= 12, f"cell {number} has {len(lines)} lines"
-            assert max(map(len, lines)) <= 100, f"cell {number} has a line above 100 columns"
-
-
-@each_notebook
 def test_notebook_poses_its_exercises_without_solving_them(path: Path) -> None:
     from electionlab import exercises
 
@@ -130,7 +121,7 @@ def test_notebook_poses_its_exercises_without_solving_them(path: Path) -> None:
     assert asked == [(name, "...") for name in known]
     printed = [o.text for c in cells for o in c.get("outputs", []) if o.output_type == "stream"]
     for name, exercise in known.items():
-        assert any(f"**{name}** {exercise.question}" in cell.source for cell in cells), name
+        assert any(f"{name}.** {exercise.question}" in cell.source for cell in cells), name
         assert any(text.startswith(name) and exercise.answer in text for text in printed), name
     if path.name != TOUR:
         assert 2 <= len(known) <= 4

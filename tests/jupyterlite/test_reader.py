@@ -55,9 +55,9 @@ def test_a_click_crashes_the_leader_and_another_node_takes_over(tour: Page) -> N
 
 
 def test_an_exercise_refuses_a_wrong_answer_and_accepts_the_right_one(tour: Page) -> None:
-    check = "import electionlab as el\nel.exercises.check('1.1', {})".format
-    assert printed(run_cell(tour, DEBUGGER, check(25))).startswith("1.1: not yet")
-    assert printed(run_cell(tour, DEBUGGER, check(31))).startswith("1.1: right")
+    check = "import electionlab as el\nel.exercises.check('1.2', {})".format
+    assert printed(run_cell(tour, DEBUGGER, check(25))).startswith("1.2: not yet")
+    assert printed(run_cell(tour, DEBUGGER, check(31))).startswith("1.2: right")
 
 
 def test_links_in_a_notebook_open_the_docs_and_other_notebooks(site: str, browser: Any) -> None:

@@ -17,7 +17,24 @@ _MESSAGES_WANTED = 20
 
 
 @exercise("""
-    1.1: a whole number
+    1.1: the name of your function, on_election
+
+    Write Bully's answer to an ELECTION message. Your function receives the `node` that got the
+    message and the number of the `sender`. It can read `node.number` and `node.electing`, and it
+    can call `node.send_ok(sender)`, `node.start_election()` and `node.become_leader()`. The highest
+    live node must become the only leader, and a node may hold only one election at a time.
+
+    - the sender becomes the leader unless it hears from a higher node. When may it not hear?
+    - a node that replies OK takes over the search for a leader, so it needs an election of its own.
+    - always send OK. Then start an election, unless node.electing is true.
+""")
+@takes(forms.function("node, sender", forms.anything))
+def _judge_answer(answer: Callable[..., Any]) -> Judgement:
+    return bully_answer.judge(answer)
+
+
+@exercise("""
+    1.2: a whole number
 
     A cluster has eight nodes. Node 8, the leader, has crashed, and node 3 notices first. How many
     messages are sent in total before everyone follows the new leader?
@@ -43,7 +60,7 @@ def _run_election(protocol: Protocol) -> Cluster:
 
 
 @exercise("""
-    1.2: a list of the numbers 1 to 7 in some order
+    1.3: a list of the numbers 1 to 7 in some order
 
     Arrange seven nodes in a ring so that Chang–Roberts sends exactly 20 ELECTION messages.
 
@@ -62,7 +79,7 @@ def _judge_order(answer: list[int]) -> Judgement:
 
 
 @exercise("""
-    1.3: a list such as [el.actions.at(100, el.actions.pause(1, resume_after_ms=50))]
+    1.4: a list such as [el.actions.at(100, el.actions.pause(1, resume_after_ms=50))]
 
     A cluster has three nodes, and node 3 is the leader. Make two nodes act as leader at once
     without crashing a node, cutting a link or partitioning the network. Schedule each action within
@@ -86,20 +103,3 @@ def _judge_schedule(answer: list[Action]) -> Judgement:
     if split_ms > 0:
         return right(f"two nodes act as leader for a total of {split_ms:.1f} ms.")
     return wrong("the cluster ran for 5 s and never had two leaders at once.", cluster)
-
-
-@exercise("""
-    1.4: the name of your function, on_election
-
-    Write Bully's answer to an ELECTION message. Your function receives the `node` that got the
-    message and the number of the `sender`. It can read `node.number` and `node.electing`, and it
-    can call `node.send_ok(sender)`, `node.start_election()` and `node.become_leader()`. The highest
-    live node must become the only leader, and a node may hold only one election at a time.
-
-    - the sender becomes the leader unless it hears from a higher node. When may it not hear?
-    - a node that replies OK takes over the search for a leader, so it needs an election of its own.
-    - always send OK. Then start an election, unless node.electing is true.
-""")
-@takes(forms.function("node, sender", forms.anything))
-def _judge_answer(answer: Callable[..., Any]) -> Judgement:
-    return bully_answer.judge(answer)

@@ -10,7 +10,26 @@ from electionlab.exercises.rules import raft_vote
 
 
 @exercise("""
-    2.1: a list of nodes, such as [1, 3]
+    2.1: the name of your function, on_vote_request
+
+    Write Raft's vote handler. Your function receives a `node`, and the `candidate` that asks for
+    its vote in a `term`. It can read and change `node.term` and `node.voted_for`, which is `None`
+    if the node has not voted in its term. It returns `True` to grant the vote and `False` to refuse
+    it. No term may have two leaders. A node must move to the newest term that it sees, vote only in
+    that term, and never refuse without a reason. All logs are equal, and no node crashes.
+
+    - the request's term can be older than node.term, equal to it, or newer. Handle each case.
+    - in a newer term, the node first adopts that term and forgets its old vote.
+    - then it grants the vote if the terms are equal and it has not voted for another node, and it
+      stores the vote in node.voted_for.
+""")
+@takes(forms.function("node, candidate, term", forms.truth))
+def _judge_handler(answer: Callable[..., bool]) -> Judgement:
+    return raft_vote.judge(answer)
+
+
+@exercise("""
+    2.2: a list of nodes, such as [1, 3]
 
     Nodes 1 to 5 have logs with the terms `[1, 1, 1, 1]`, `[1, 2]`, `[1]`, `[1, 2, 2]` and `[1, 1]`.
     All of them are running. Which nodes can win the next election?
@@ -25,7 +44,7 @@ def _judge_winners(answer: list[int]) -> Judgement:
 
 
 @exercise("""
-    2.2: three lists of terms, such as [[1, 1], [1], [1]]
+    2.3: three lists of terms, such as [[1, 1], [1], [1]]
 
     Give three nodes logs such that node 1 has more entries than either of the others, but cannot
     win an election.
@@ -45,22 +64,3 @@ def _judge_longest(answer: list[list[int]]) -> Judgement:
     if cluster.leader == 1:
         return wrong("node 1 gets a second vote and wins.", cluster, messages=VOTES)
     return right("both other nodes refuse, because their logs end in a higher term.")
-
-
-@exercise("""
-    2.3: the name of your function, on_vote_request
-
-    Write Raft's vote handler. Your function receives a `node`, and the `candidate` that asks for
-    its vote in a `term`. It can read and change `node.term` and `node.voted_for`, which is `None`
-    if the node has not voted in its term. It returns `True` to grant the vote and `False` to refuse
-    it. No term may have two leaders. A node must move to the newest term that it sees, vote only in
-    that term, and never refuse without a reason. All logs are equal, and no node crashes.
-
-    - the request's term can be older than node.term, equal to it, or newer. Handle each case.
-    - in a newer term, the node first adopts that term and forgets its old vote.
-    - then it grants the vote if the terms are equal and it has not voted for another node, and it
-      stores the vote in node.voted_for.
-""")
-@takes(forms.function("node, candidate, term", forms.truth))
-def _judge_handler(answer: Callable[..., bool]) -> Judgement:
-    return raft_vote.judge(answer)

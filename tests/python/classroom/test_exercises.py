@@ -102,8 +102,8 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for answer in MALFORMED:
-        # The function of 1.4 acts through its node, so it may return anything.
-        if name == "1.4" and getattr(answer, "__name__", "") == "<lambda>":
+        # The function of 1.1 acts through its node, so it may return anything.
+        if name == "1.1" and getattr(answer, "__name__", "") == "<lambda>":
             continue
         exercises.check(name, answer)
         (line,) = capsys.readouterr().out.splitlines()
@@ -117,9 +117,9 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
     ("name", "good", "bad"),
     [
         ("7.1", [9500, 9510, 9514, Decimal("9514.6"), 9515], [9000, 9520, 9600]),
-        ("3.2", [["40-80", (80, 160), [200, 350]]], [(40, 80), "200-350"]),
-        ("1.1", [31, 31.0, Fraction(31), np.float32(31), np.int64(31)], [30, 32]),
-        ("2.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
+        ("3.1", [["40-80", (80, 160), [200, 350]]], [(40, 80), "200-350"]),
+        ("1.2", [31, 31.0, Fraction(31), np.float32(31), np.int64(31)], [30, 32]),
+        ("2.2", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
         ("8.4", [["A", "D", "F"]], [["a", "d"]]),
     ],
 )
@@ -136,18 +136,18 @@ def test_roundings_and_other_spellings_pass_but_near_misses_do_not(
 
 #: A wrong answer to each exercise.
 REFUTED = {
-    "1.1": 25,
-    "1.3": [],
-    "1.4": lambda *_: None,
-    "1.2": range(1, 8),
-    "2.1": [5],
-    "2.3": lambda *_: True,
-    "3.1": el.Raft(5),
+    "1.2": 25,
+    "1.4": [],
+    "1.1": lambda *_: None,
+    "1.3": range(1, 8),
+    "2.2": [5],
+    "2.1": lambda *_: True,
+    "3.2": el.Raft(5),
     "4.1": el.actions.partition([1], [2, 3, 4, 5]),
     "4.2": [[1, 2], [3, 4]],
     "4.3": lambda *_: True,
-    "5.1": 0,
-    "5.2": el.Paxos(5),
+    "5.2": 0,
+    "5.1": el.Paxos(5),
     "6.1": [],
     "6.2": 5,
     "7.1": 5000,
@@ -158,8 +158,8 @@ REFUTED = {
     "9.2": el.Raft(5, election_timeout_ms=(500, 900)),
     "8.4": ["e"],
     "8.3": lambda *_: True,
-    "2.2": [[1, 1], [1], [1]],
-    "3.2": (200, 350),
+    "2.3": [[1, 1], [1], [1]],
+    "3.1": (200, 350),
 }
 
 
@@ -178,15 +178,15 @@ def test_a_wrong_answer_shows_the_run_that_refutes_it(
 def test_the_run_is_the_one_that_the_verdict_speaks_of() -> None:
     with pytest.raises(ValueError, match="no run yet"):
         exercises.last_run()
-    exercises.check("2.1", [2, 4])
+    exercises.check("2.2", [2, 4])
     assert exercises.last_run().leader == 1
-    assert exercises.judge("2.1", [1, 2, 3, 4]).run.node(3).role == "candidate"
+    assert exercises.judge("2.2", [1, 2, 3, 4]).run.node(3).role == "candidate"
     assert len(exercises.judge("4.2", [[1, 2], [3, 4]]).run.acting_leaders) == 2
-    assert exercises.judge("2.1", [1, 2, 4]).run is None
+    assert exercises.judge("2.2", [1, 2, 4]).run is None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["3.1", "9.2"])
+@pytest.mark.parametrize("name", ["3.2", "9.2"])
 def test_a_recovery_that_never_ends_is_not_given_a_time(name: str) -> None:
     judgement = exercises.judge(name, el.Raft(5, election_timeout_ms=(150, 150)))
     assert "more than" in judgement.why
@@ -225,12 +225,12 @@ def test_a_flat_list_is_not_taken_for_groups() -> None:
 def test_a_forbidden_fault_cannot_be_hidden_in_another_action() -> None:
     at = el.actions.at
     for fault in (el.actions.isolate(3), at(200, el.actions.partition([1, 2], [3]))):
-        assert exercises.judge("1.3", [at(100, fault)]).malformed
+        assert exercises.judge("1.4", [at(100, fault)]).malformed
 
 
 @pytest.mark.parametrize("logs", [[[1, 1, 1], [2], [1, 2]], [[2, 1, 1], [3], [3]]])
 def test_logs_that_cannot_occur_are_no_answer(logs: list[list[int]]) -> None:
-    judgement = exercises.judge("2.2", logs)
+    judgement = exercises.judge("2.3", logs)
     assert not judgement.right
     assert "allow_impossible" not in judgement.why
 
@@ -247,7 +247,7 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
 @pytest.mark.slow
 def test_a_notebook_gets_a_picture_or_the_debugger(notebook: list[Any]) -> None:
-    for name in ("2.1", "4.2", "2.3"):
+    for name in ("2.2", "4.2", "2.1"):
         exercises.check(name, REFUTED[name])
     *pictures, debugger = notebook
     assert [picture["text/html"][:4] for picture in pictures] == ["<img"] * 2
@@ -259,7 +259,7 @@ def test_a_notebook_without_matplotlib_gets_the_run_as_text(
     notebook: list[Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    exercises.check("2.1", [5])
+    exercises.check("2.2", [5])
     assert "VoteRequest" in capsys.readouterr().out
     assert not notebook
 
@@ -291,7 +291,7 @@ def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.Mon
     experiment = "electionlab.exercises.exercises_01.run_election"
     monkeypatch.setattr(experiment, lambda *_, **__: require("scipy"))
     with pytest.raises(ModuleNotFoundError, match="this needs scipy"):
-        el.exercises.check("1.1", 31)
+        el.exercises.check("1.2", 31)
 
 
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
@@ -305,7 +305,7 @@ def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
 
 
 def test_an_exception_in_an_answer_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    exercises.check("2.3", lambda node, *_: node.colour == "red")
+    exercises.check("2.1", lambda node, *_: node.colour == "red")
     said = capsys.readouterr().out
     assert "AttributeError" in said
     assert "colour" in said

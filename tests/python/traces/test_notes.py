@@ -191,3 +191,18 @@ def test_rewording_every_note_changes_no_file_hash_or_grade(tmp_path: Path) -> N
     assert after == before
     assert all(after[task]["passed"] for task in el.classroom.tasks)
     assert after["clients"]["answers"].count("applied") >= 2
+
+
+@pytest.mark.parametrize("family", [el.Bully, el.Ring, el.Raft, el.Paxos, el.ZkRecipe, el.Lease])
+def test_describe_tells_one_event_with_its_notes(family: type) -> None:
+    cluster = el.Cluster(family(["ann", "bob", "cy"]), seed=1)
+    while cluster.leader is None:
+        event = cluster.step()
+        text = cluster.trace.describe(event)
+        assert [line.split()[0] for line in text.splitlines() if " ms  " in line] == [
+            f"{event.at_ms:.3f}"
+        ]
+        assert all(note.text in text for note in cluster.trace.notes(event))
+    assert text in str(cluster.trace)
+    with pytest.raises(ValueError, match="event=999"):
+        cluster.trace.describe(999)
