@@ -311,7 +311,8 @@ def hint(name: str) -> None:
     _tries[name] = _tries.get(name, 0) + 1
     number = _tries[name]
     if number > len(hints):
-        print(f"the solution is in docs/teaching/solutions/{int(name.split('.')[0]):02}.md")
+        page = f"docs/teaching/solutions/{int(name.split('.')[0]):02}.md"
+        print(f"no hints are left; ask your teacher, or read the repository's {page}")
     else:
         print(f"hint {number} of {len(hints)}: {hints[number - 1]}")
 

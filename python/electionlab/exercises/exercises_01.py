@@ -24,7 +24,7 @@ _MESSAGES_WANTED = 20
     can call `node.send_ok(sender)`, `node.start_election()` and `node.become_leader()`. The highest
     live node must become the only leader, and a node may hold only one election at a time.
 
-    - the sender becomes the leader unless it hears from a higher node. When may it not hear?
+    - a sender that gets no OK becomes the leader. If it gets one, who goes on with the election?
     - a node that replies OK takes over the search for a leader, so it needs an election of its own.
     - always send OK. Then start an election, unless node.electing is true.
 """)
@@ -85,7 +85,7 @@ def _judge_order(answer: list[int]) -> Judgement:
     without crashing a node, cutting a link or partitioning the network. Schedule each action within
     the first second, using `el.actions.at(time, action)`.
 
-    - the others assume that a silent leader has crashed. What else could make it silent?
+    - the others assume that a silent leader has crashed. Make it silent, but only for a while.
     - pause the leader, or delay its messages, for longer than the leader timeout of 200 ms.
     - pause node 3 for half a second.
 """)

@@ -16,7 +16,7 @@ from electionlab.exercises.rules import raft_vote
     its vote in a `term`. It can read and change `node.term` and `node.voted_for`, which is `None`
     if the node has not voted in its term. It returns `True` to grant the vote and `False` to refuse
     it. No term may have two leaders. A node must move to the newest term that it sees, vote only in
-    that term, and never refuse without a reason. All logs are equal, and no node crashes.
+    that term, and never refuse without a reason. No node crashes.
 
     - the request's term can be older than node.term, equal to it, or newer. Handle each case.
     - in a newer term, the node first adopts that term and forgets its old vote.

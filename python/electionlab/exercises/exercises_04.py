@@ -71,7 +71,7 @@ def _judge_crashes(raft: Protocol, nodes: Iterable[int], why: str) -> Judgement:
     4.2: a list of lists of nodes, such as [[1, 2], [2, 3]]
 
     List the quorums for a cluster of four nodes so that nodes 1 and 2 can elect a leader on their
-    own. The cluster must also survive the crash of any one node.
+    own. The quorums must be safe, and the cluster must survive the crash of any one node.
 
     - one quorum is [1, 2], and any two of your quorums must share a node.
     - you need a quorum without node 1 and a quorum without node 2.

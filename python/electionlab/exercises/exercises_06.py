@@ -51,7 +51,8 @@ def _judge_crashes(answer: list[int]) -> Judgement:
     6.2: the number of a server, 1 to 5
 
     Zab servers 1 to 5 start at the same time. Their last transactions, given as (epoch, number),
-    are (3, 1), (2, 7), (3, 4), (3, 4) and (1, 20). Which server becomes the leader?
+    are (3, 1), (2, 7), (3, 4), (3, 4) and (1, 20). Each server's epoch is that of its last
+    transaction. Which server becomes the leader?
 
     - a newer epoch beats any number of transactions in an older one.
     - if two histories are equal, the server with the higher number wins.

@@ -283,7 +283,7 @@ def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) 
     lines = capsys.readouterr().out.splitlines()
     numbers = [int(line.split()[1]) for line in lines if line.startswith("hint")]
     assert numbers == [*range(1, last + 1)]
-    assert lines[-1] == "the solution is in docs/teaching/solutions/08.md"
+    assert lines[-1].endswith("docs/teaching/solutions/08.md")
 
 
 def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
