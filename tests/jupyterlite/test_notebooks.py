@@ -24,23 +24,11 @@ sys.path.insert(0, str(ROOT / "dev/generate"))
 import notebooks
 from jupyterlite import ONLY_IN_RELEASE
 
-IN_A_BROWSER = 'sys.platform == "emscripten"'
-
 
 def cpu_seconds(chromium: Any) -> float:
     """The CPU time of Chromium's pages. Unlike the clock, it does not depend on other programs."""
     processes = chromium.send("SystemInfo.getProcessInfo")["processInfo"]
     return sum(process["cpuTime"] for process in processes if process["type"] == "renderer")
-
-
-def expected_in_a_browser(path: Path) -> nbformat.NotebookNode:
-    """The committed notebook or, if it does less work in a browser, a run here that does so too."""
-    notebook = notebooks.read(path)
-    shortened = [cell for cell in notebook.cells if IN_A_BROWSER in cell.source]
-    for cell in shortened:
-        assert 'print("In a browser' in cell.source, "a cell must say that it does less work"
-        cell.source = cell.source.replace(IN_A_BROWSER, "True")
-    return notebooks.execute(notebook) if shortened else notebook
 
 
 @pytest.fixture(scope="module")
@@ -77,7 +65,7 @@ def test_notebook_prints_its_committed_outputs_in_the_browser(
     chromium = browser.new_browser_cdp_session()
     expected, found = {}, {}
     assert execute(page, "%reset -f") == []
-    for committed in expected_in_a_browser(path).cells:
+    for committed in notebooks.read(path).cells:
         if committed.cell_type != "code":
             continue
         cell = nbformat.from_dict(committed)
