@@ -16,7 +16,7 @@ from matplotlib.patches import Patch
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
 from electionlab._util.text import listed
-from electionlab._util.timeouts import NEVER_MS
+from electionlab._util.timeouts import NEVER_MS, TIMEOUTS
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import (
     Lanes,
@@ -35,6 +35,7 @@ from electionlab.plot.layout import lower_legend
 from electionlab.plot.room import LINE, Room, width_of
 from electionlab.plot.sizes import Size
 from electionlab.plot.titles import (
+    EMPTY_RUN,
     capitalized,
     diagnoses,
     faults_of,
@@ -102,10 +103,11 @@ def plot_timeouts(
     lanes = make_lanes(trace, start_ms, end_ms, nodes)
     found = timeouts(trace, lanes.nodes, lanes.start_ms, lanes.end_ms)
     longest = max((t.due_ms - t.start_ms for t in found), default=0.0) or 1.0
-    if longest >= NEVER_MS:
+    if longest >= NEVER_MS / 2:
         raise ValueError(
-            "trace: must be a simulated run, because the timers in a run of the model checker "
-            "fire when the checker chooses; trace.plot() shows the order of its steps"
+            f"trace: has a timeout of {format_ms(longest)}; must be below "
+            f"{format_ms(NEVER_MS / 2)}, so leave out its node with nodes=. In a run of the model "
+            "checker, no timer runs out by itself; trace.plot() shows the order of its steps"
         )
     right = _right_end(lanes, found) if end_ms is None else lanes.end_ms
     lanes = dataclasses.replace(lanes, end_ms=right, headroom=0.22)
@@ -251,10 +253,28 @@ class _Slopes:
         room.write(text, places, crossing=1, color=colour, gid="timeout-label")
 
 
+def _main_fault(lanes: Lanes, found: Sequence[Timeout]) -> list[tuple[float, str]]:
+    """Returns the likeliest cause of the first expiry after a fault, or [] without faults.
+
+    That is the loss of a leader, or else the fault that is closest to the timeout's last reset.
+    """
+    faults = faults_of(lanes.trace, lanes.start_ms, lanes.end_ms)
+    waits = [t for t in found if t.ending in ("expired", "running") and lanes.shows(t.due_ms)]
+    waits = [t for t in waits if faults and t.end_ms >= faults[0][0]]
+    if not waits:
+        return faults[:1]
+    wait = min(waits, key=lambda t: t.end_ms)
+    losses = {reign.end_ms for reign in timeline.reigns(lanes.trace)}
+    before = [fault for fault in faults if fault[0] <= wait.end_ms]
+    return [min(before, key=lambda fault: (fault[0] not in losses, abs(fault[0] - wait.start_ms)))]
+
+
 def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
-    """Says who times out first after the first fault, and who leads next."""
+    """Says who times out first after a fault, and who leads next."""
     trace = lanes.trace
-    faults = faults_of(trace, lanes.start_ms, lanes.end_ms)[:1]
+    if not len(trace):
+        return EMPTY_RUN
+    faults = _main_fault(lanes, found)
     since = faults[0][0] if faults else lanes.start_ms
     names = timeline.actor_names(trace)
     expired = [t for t in found if t.ending == "expired" and t.end_ms >= since]
@@ -264,6 +284,10 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     def first(among: Sequence[Timeout], one: str, several: str) -> str:
         times = [t.end_ms if among is expired else t.due_ms for t in among]
         at_ms = min(times)
+        if trace._declared("base_name") not in TIMEOUTS:
+            # The timer may only pace heartbeats, so its node need not have timed out.
+            t, verb = among[times.index(at_ms)], "expires" if among is expired else "is due"
+            return f"the {t.name} of {names[t.node - 1]} {verb} {order}, at {format_ms(at_ms)}"
         nodes = {t.node for t, at in zip(among, times, strict=True) if at == at_ms}
         if len(nodes) > 1:
             who = name_nodes([trace.labels[node - 1] for node in sorted(nodes)])

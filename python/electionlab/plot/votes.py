@@ -18,7 +18,7 @@ from electionlab.plot.lanes import describe, make_lanes
 from electionlab.plot.layout import EDGE_IN
 from electionlab.plot.room import width_of
 from electionlab.plot.sizes import Size
-from electionlab.plot.titles import capitalized, format_ms, healings, name_nodes
+from electionlab.plot.titles import EMPTY_RUN, capitalized, format_ms, healings, name_nodes
 from electionlab.traces.elections import Election, Tally, elections, has_phases
 from electionlab.traces.trace import Trace
 
@@ -59,6 +59,9 @@ def plot_votes(
     - *overtaken*: a higher term or ballot ended it.
     - *abandoned*: its candidates gave up for another reason, such as finding a leader.
     - *still open*: the run ends before the election does.
+
+    The measure ``split_votes`` is wider than *split*, because it counts a term or ballot without a
+    winner whatever the reason.
 
     A long run shows its first and last elections and prefers those with a winner or with
     acceptances. A line counts the others by outcome. The election that ``initial_leader`` presumes
@@ -104,7 +107,9 @@ def plot_votes(
         notes.append("trace.votes() has their names")
     if any(tally.uncounted for election in shown for tally in election.tallies):
         notes.append("dashed: lost, too late or still in flight")
-    if title is None and not found:
+    if title is None and not len(trace):
+        title = EMPTY_RUN
+    elif title is None and not found:
         title = f"No election begins from {format_ms(window.start_ms)} to "
         title += format_ms(min(window.end_ms, trace.end_ms))
     style.write_title(ax, _headline(trace, found) if title is None else title, "; ".join(notes))
@@ -241,16 +246,15 @@ def _name(trace: Trace, election: Election) -> str:
 
 def _reasons(election: Election) -> Iterator[str]:
     """Yields the facts that explain an outcome."""
+    has_quorum = any(len(tally.voters) >= tally.needed for tally in election.tallies)
     if election.double_voters:
         yield f"{name_nodes(election.double_voters)} voted twice"
     if election.outcome == "chosen":
         yield "a quorum accepted in this ballot"
-    elif (
-        election.word == "round"
-        and not election.winners
-        and any(len(t.voters) >= t.needed for t in election.tallies)
-    ):
+    elif election.word == "round" and has_quorum and not election.winners:
         yield "the candidate has not taken over"
+    elif election.word == "round" and election.winners and not has_quorum:
+        yield "earlier votes for it complete the quorum"
     elif election.outcome == "overtaken":
         yield f"by a higher {'term' if election.word == 'pre-vote' else election.word}"
     elif election.outcome == "refused":
@@ -292,7 +296,7 @@ def _headline(trace: Trace, found: Sequence[Election]) -> str:
         result = listed(
             f"the value {value!r} is chosen in {name}" for value, name in chosen.items()
         )
-    elif len(wins) > 2:
+    elif len(wins) > 2 or len(set(wins)) < len(wins):
         result = f"{counted(len(won), won[0].word)} are won"
     elif not won and has_phases(trace):
         result = "no ballot has a quorum of acceptances"

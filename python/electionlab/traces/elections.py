@@ -97,7 +97,7 @@ class Election:
     def double_voters(self) -> list[Label]:
         """The nodes that voted for more than one candidate."""
         cast = collections.Counter((v, t.kind) for t in self.tallies for v in t.voters)
-        return [voter for (voter, _), count in cast.items() if count > 1]
+        return sorted(voter for (voter, _), count in cast.items() if count > 1)
 
 
 def elections(trace: Trace) -> list[Election]:
@@ -166,8 +166,9 @@ class _Run:
         tally.voters[voter] = min(arrival, tally.voters.get(voter, math.inf))
 
     def cause(self, step: int) -> Row:
-        """Returns the row with which a step begins."""
-        return self.trace[bisect.bisect_left(self.trace._columns["step"], step)]
+        """Returns the row of a step's event, which follows the action if one has triggered it."""
+        first = bisect.bisect_left(self.trace._columns["step"], step)
+        return self.trace[first + (self.trace[first].kind == "action")]
 
     def first_view(self, node: Label, after: int, test: Callable[[Row], bool]) -> float:
         """Returns the first later step in which a node's new view passes a test, or inf."""
@@ -228,10 +229,9 @@ def _epochs(run: _Run, cast: list[votes.Vote]) -> list[Election]:
                     tally.refusers.add(row.node)
     for row in run.notes:
         if row.note == "accepts_proposal":
-            ballot, cause = {"round": row.fields["ballot"], "node": row.node}, run.cause(row.step)
-            if (asked := cause.fields.get("proposal")) and asked["ballot"]["round"] == ballot[
-                "round"
-            ]:
+            ballot = {"round": row.fields["ballot"], "node": row.node}
+            asked = run.cause(row.step).fields.get("proposal")
+            if asked and asked["ballot"]["round"] == ballot["round"]:
                 ballot = asked["ballot"]
             election = election_of(votes.epoch_of(trace, ballot), row.time_ms)
             # An acceptance counts whether or not anybody hears of it.

@@ -136,6 +136,28 @@ def test_a_leader_that_finds_its_quorum_does_not_time_out() -> None:
     assert {t.ending for t in timeouts(cluster.trace, [1], 0, 700)} == {"passed", "running"}
 
 
+@pytest.mark.parametrize(("fault", "more_ms"), [("crash", 0), ("pause", 400), ("isolate", 400)])
+def test_a_title_does_not_blame_a_timeout_on_a_harmless_fault(fault: str, more_ms: int) -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=3)
+    cluster.run(until=111)
+    cluster.crash(1)
+    cluster.run(until=777)
+    getattr(cluster, fault)(3)
+    cluster.run_for(more_ms)
+    title = cluster.trace.plot_timeouts(ax=axes()).get_title("left")
+    assert "777 ms" in title
+    assert "111 ms" not in title
+
+
+def test_a_title_names_all_nodes_that_crash_together() -> None:
+    cluster = el.Cluster(el.Raft(7), seed=1, initial_leader=3)
+    cluster.run(until=100)
+    for node in (1, 3, 5):
+        cluster.crash(node)
+    cluster.run_until_leader()
+    assert "1, 3 and 5" in headline(cluster.trace, 0, cluster.now)
+
+
 # --- votes ----------------------------------------------------------------------------------------
 
 
@@ -223,6 +245,16 @@ def test_zab_keeps_the_last_votes_of_a_round_whose_number_is_used_again() -> Non
     ] == [(1, "won", {3: {1, 2, 3}}), (2, "won", {2: {1, 2}}), (1, "abandoned", {3: {3}})]
 
 
+def test_a_rebooted_leader_of_zab_that_wins_with_one_new_vote_gets_a_reason() -> None:
+    cluster = el.Cluster(el.Zab(3), seed=1)
+    cluster.run_until_leader(agreed=True)
+    cluster.crash(3, restart_after_ms=0)
+    cluster.run_for(30)
+    again = elections(cluster.trace)[1]
+    assert (again.outcome, again.tallies[0].counted) == ("won", [3])
+    assert texts(cluster.trace.plot_votes(ax=axes(), end_ms=again.start_ms), "reason")
+
+
 def test_terms_that_are_left_out_are_counted() -> None:
     cluster = minority(8000)
     ax = cluster.trace.plot_votes(ax=axes())
@@ -243,7 +275,17 @@ def test_a_counterexample_shows_the_double_vote_and_both_winners() -> None:
         assert f"{one} and {other}" in ax.get_title("left")
         assert "term 1" in ax.get_title("left")
     with pytest.raises(ValueError, match="model checker"):
-        run.trace.plot_timeouts()
+        run.trace.plot_timeouts(start_ms=run.trace.end_ms - 1)
+
+
+def test_an_acceptance_that_is_delivered_by_hand_counts_for_its_ballot() -> None:
+    found = elections(el.museum.run("paxos-own-value").run.trace)
+    assert [(e.outcome, e.tallies[-1].value) for e in found] == [("chosen", 1), ("chosen", 3)]
+
+
+def test_the_title_of_a_counterexample_does_not_blame_the_delays_of_its_replay() -> None:
+    trace = el.museum.run("paxos-duel").run.trace
+    assert "round trip" not in headline(trace, 0, trace.end_ms)
 
 
 # --- histograms -----------------------------------------------------------------------------------
@@ -271,6 +313,12 @@ def test_every_trial_is_in_a_bar_or_is_counted(xscale: Any) -> None:
     assert f"({unfinished} not within" in ax.get_yticklabels()[0].get_text()
     beyond = 300 - unfinished - np.sum(counts)
     assert beyond == 0 if xscale == "log" else f" {beyond} more" in texts(ax, "summary-0")[0]
+
+
+def test_unfinished_trials_do_not_suggest_a_split_brain() -> None:
+    crash = el.experiments.leader_crash(horizon_ms=100)
+    result = el.sweep(el.Raft(3), experiment=crash, trials=5, seed=1)
+    assert ">" not in result.plot_histogram("split_brain_ms", ax=axes()).get_title("left")
 
 
 # --- windows and titles ---------------------------------------------------------------------------
