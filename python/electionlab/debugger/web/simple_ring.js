@@ -110,7 +110,9 @@ export class SimpleRing {
                     return;
                 }
                 // A tally takes a second line, unless it replaces one of the values.
-                const status = nodes[n].votes && !values.some(countsVotes) ? 2 : 1;
+                const hasTally = nodes[n].votes || (nodes[n].role === "leader" &&
+                    animation.roles[n].some(({ role, votes }) => role === "leader" && votes));
+                const status = hasTally && !values.some(countsVotes) ? 2 : 1;
                 const lines = Math.max(values.length + status, about.quorum ? 2 : 1);
                 space.lines = Math.max(space.lines, lines + Math.sign(animation.reads.length));
                 space.width = Math.max(space.width, ...values.map(({ name, text }) =>
