@@ -168,7 +168,7 @@ class _Run:
     def cause(self, step: int) -> Row:
         """Returns the row of a step's event, which follows the action if one has triggered it."""
         first = bisect.bisect_left(self.trace._columns["step"], step)
-        return self.trace[first + (self.trace[first].kind == "action")]
+        return self.trace[first + int(self.trace[first].kind == "action")]
 
     def first_view(self, node: Label, after: int, test: Callable[[Row], bool]) -> float:
         """Returns the first later step in which a node's new view passes a test, or inf."""
