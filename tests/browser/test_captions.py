@@ -269,7 +269,7 @@ def test_a_teachers_sentence_waits_for_its_event(reader: Reader) -> None:
 def test_a_leader_that_is_cut_off_is_not_said_to_keep_leading(reader: Reader) -> None:
     story = STORIES["lease"]()
     reader.open(story.trace.replay(), story.sentences)
-    reader.do("goTo", [0, 0.999, 0])
+    reader.do("goTo", [400, 0, 0])
     reader.do("act", {"action": "partition", "groups": [[2], [1, 3, 4]]})
     assert not any("Node 2 keeps leading" in text for text in reader.captions())
 
