@@ -123,7 +123,7 @@ def plot_timeouts(
     write_names(room, names)
     style.show_legend(ax, entries, columns=5)
     lower_legend(ax)
-    notes = [f"the highest shade means {format_ms(longest)} left"] if found else []
+    notes = [f"the tallest slope begins with {format_ms(longest)} left"] if found else []
     write_headline(ax, lanes, *notes, title=_headline(lanes, found) if title is None else title)
     return ax
 
@@ -284,25 +284,28 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     def first(among: Sequence[Timeout], one: str, several: str) -> str:
         times = [t.end_ms if among is expired else t.due_ms for t in among]
         at_ms = min(times)
+        earliest, verb = among[times.index(at_ms)], "expires" if among is expired else "is due"
         if trace._declared("base_name") not in TIMEOUTS:
             # The timer may only pace heartbeats, so its node need not have timed out.
-            t, verb = among[times.index(at_ms)], "expires" if among is expired else "is due"
-            return f"the {t.name} of {names[t.node - 1]} {verb} {order}, at {format_ms(at_ms)}"
+            timer = f"the {earliest.name} of {names[earliest.node - 1]}"
+            return f"{timer} {verb} {order}, at {format_ms(at_ms)}"
         nodes = {t.node for t, at in zip(among, times, strict=True) if at == at_ms}
         if len(nodes) > 1:
             who = name_nodes([trace.labels[node - 1] for node in sorted(nodes)])
             return f"{who} {several} together at {format_ms(at_ms)}"
         (node,) = nodes
-        return (
-            f"{'the ' * (node > trace.nodes)}{names[node - 1]} {one} {order}, at {format_ms(at_ms)}"
-        )
+        if node > trace.nodes:
+            return f"the {earliest.name} {verb} at the {names[node - 1]} at {format_ms(at_ms)}"
+        return f"{names[node - 1]} {one} {order}, at {format_ms(at_ms)}"
 
     if expired:
         state = first(expired, "times out", "time out")
     elif running and not any(t.ending == "reset" and t.start_ms > since for t in found):
         state = first(running, "is due to time out", "are due to time out")
     else:
-        state = f"no timeout expires from {'then' if faults else format_ms(since)} until "
+        # A service may have more deadlines than its lane shows, such as one for each session.
+        none = "none of these timeouts" if trace.actors > trace.nodes else "no timeout"
+        state = f"{none} expires from {'then' if faults else format_ms(since)} until "
         state += format_ms(min(lanes.end_ms, trace.end_ms))
     if len(lanes.nodes) < trace.nodes:
         state = f"of the nodes shown, {state}"

@@ -402,3 +402,15 @@ def test_the_title_of_logs_tells_missing_entries_from_overwritten_ones() -> None
     assert broken.plot_logs(ax=axes()).get_title("left") == f"Node 2 has overwritten {entries}"
     broken.seek(max(row.step for row in broken.trace if row.time_ms < 90))
     assert broken.plot_logs(ax=axes()).get_title("left") == f"Node 3 lacks {entries}"
+
+
+@pytest.mark.parametrize(
+    ("crashed", "clause"),
+    [(3, "none of these timeouts expires"), (4, "The coordination service crashes")],
+)
+def test_a_title_speaks_of_a_service_only_as_its_lane_does(crashed: int, clause: str) -> None:
+    cluster = el.Cluster(el.ZkRecipe(3), seed=1, initial_leader=1)
+    cluster.run(until=100)
+    cluster.crash(crashed)  # the session of node 3 expires, but only the leader's is drawn
+    cluster.run(until=600)
+    assert clause in cluster.trace.plot_timeouts().get_title("left")
