@@ -132,6 +132,7 @@ def test_only_intersecting_quorums_refuse_a_second_leader() -> None:
     logs = book.sell_twice().logs.values()
     assert {(log[-1].value, log[-1].committed) for log in logs} == {("Ann", False), ("Bob", True)}
     assert book.cluster.metrics["leader_changes"] > 2
+    assert 0 < changed["el.RaftLog("].cluster.metrics["leader_changes"] <= 2
     assert changed["pre_vote=True"].cluster.metrics["leader_changes"] == 0
 
 
@@ -159,7 +160,7 @@ def test_the_recipe_needs_no_majority_but_a_leader_that_steps_down() -> None:
     assert notebook(6).after("trusting").cluster.acting_leaders == [1, 2]
     metrics = changed["step_down_on_disconnect=True"].cluster.metrics
     assert metrics["split_brain_ms"] == 0
-    assert 100 < metrics["no_leader_ms"] < 180
+    assert 150 < metrics["no_leader_ms"] < 170
     for run in (book, changed["(2, 2, 4)"]):
         assert run.best_server(run.histories) == run.cluster.leader
 
@@ -178,7 +179,7 @@ def test_tokens_stop_stale_writes_and_a_drift_bound_stops_overlaps() -> None:
 
 def test_the_checker_finds_the_second_vote_that_random_runs_miss() -> None:
     changed, book = notebook(8).suggested, notebook(8).after()
-    assert book.failed == 0
+    assert book.failed == 0 < changed["every_ms=30, repair_after_ms=1"].failed < 20
     runs = [book.replay(step)[1] for step in range(1, 8)]
     assert [run.node(2).voted_for for run in runs] == [None, None, 1, None, 3, 3, 3]
     assert [runs[-1].node(node).epoch for node in runs[-1].acting_leaders] == [1, 1]
