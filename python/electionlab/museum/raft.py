@@ -81,7 +81,7 @@ COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_m
 # --- votes and quorums ----------------------------------------------------------------------------
 
 _ONE_LOG_BEHIND: dict[str, Any] = {"logs": [[1], [1, 1], [1, 1]], "terms": [1, 1, 1]}
-_LONG_AND_OLD_LOG: dict[str, Any] = {"logs": [[1, 1, 1], [2, 2], [2, 2]], "terms": [1, 2, 2]}
+_LONG_AND_OLD_LOG: dict[str, Any] = {"logs": [[1, 1, 1], [2, 2], [2, 2]], "terms": [2, 2, 2]}
 
 _vote_exhibit = functools.partial(
     exhibit, repaired=Raft(3), breaks="one_leader_per_epoch", bounds=_ONE_TERM
