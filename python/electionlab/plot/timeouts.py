@@ -123,8 +123,7 @@ def plot_timeouts(
     write_names(room, names)
     style.show_legend(ax, entries, columns=5)
     lower_legend(ax)
-    notes = [f"the tallest slope begins with {format_ms(longest)} left"] if found else []
-    write_headline(ax, lanes, *notes, title=_headline(lanes, found) if title is None else title)
+    write_headline(ax, lanes, title=_headline(lanes, found) if title is None else title)
     return ax
 
 

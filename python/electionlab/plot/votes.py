@@ -270,7 +270,9 @@ def _count_outcomes(found: Sequence[Election]) -> str:
     """Returns a text such as "3 terms are split and 1 term is still open"."""
     counts = collections.Counter((election.word, election.outcome) for election in found)
     return listed(
-        f"{counted(count, word)} {'is' if count == 1 else 'are'} "
+        f"the quorum is out of reach in {counted(count, word)}"
+        if outcome == "out of reach"
+        else f"{counted(count, word)} {'is' if count == 1 else 'are'} "
         + ("won" if outcome == "chosen" else outcome)
         for (word, outcome), count in counts.items()
     )

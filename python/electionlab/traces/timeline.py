@@ -321,8 +321,13 @@ def describe_cut(links: CutLinks, labels: Sequence[Label], members: int, *, limi
     """Describes cut links, such as "partition {1, 2} | {3, 4, 5}" or "cut 1→2, 3↔4 and 7 more"."""
     groups = groups_of(links, members)
     if groups is not None:
-        sides = ["{" + ", ".join(str(labels[node - 1]) for node in group) + "}" for group in groups]
-        return "partition " + " | ".join(sides)
+        sides = [[str(labels[node - 1]) for node in group] for group in groups]
+        # Where a service elects, it matters most which side still reaches it.
+        cut_off = {min(link) for link in links if max(link) > members}
+        for group, side in zip(groups, sides, strict=True):
+            if cut_off and cut_off.isdisjoint(group):
+                side.append("service" if len(labels) == members + 1 else "services")
+        return "partition " + " | ".join("{" + ", ".join(side) + "}" for side in sides)
     ways = [
         f"{labels[a - 1]}{'↔' if (b, a) in links else '→'}{labels[b - 1]}"
         for a, b in sorted(links)
