@@ -15,7 +15,7 @@ from electionlab._util.optional import EXTRAS, require
 from electionlab._util.text import listed
 from electionlab.checker.counterexample import Run, in_words
 from electionlab.cluster.cluster import Cluster
-from electionlab.traces.trace import Trace
+from electionlab.protocols.catalog import Protocol
 
 _MAX_LINES = 10
 
@@ -60,7 +60,7 @@ class Evidence:
         trace = self.run.trace
         start_ms, end_ms = self.start_ms or 0.0, self.end_ms or trace.end_ms
         groups: dict[Any, list[_Event]] = {}
-        for place, event in enumerate(_events(trace, self.messages)):
+        for place, event in enumerate(_events(self.run, self.messages)):
             if start_ms <= event.at_ms <= end_ms:
                 groups.setdefault(event.group or place, []).append(event)
         told = list(groups.values())
@@ -79,8 +79,10 @@ class Evidence:
         return lines
 
 
-def _events(trace: Trace, messages: Sequence[str]) -> Iterator[_Event]:
+def _events(cluster: Cluster, messages: Sequence[str]) -> Iterator[_Event]:
     """Yields the faults and the changes of leader, and either the messages or the candidacies."""
+    trace, protocol = cluster.trace, cluster.protocol
+    elects_once = isinstance(protocol, Protocol) and not protocol.about["fails_over"]
     roles: dict[Any, str] = {}
     reign = 0  # candidacies share a line until the next fault or change of leader
     wanted = [trace._row_kinds.index(kind) for kind in ("action", "view", "send", "violation")]
@@ -98,8 +100,10 @@ def _events(trace: Trace, messages: Sequence[str]) -> Iterator[_Event]:
         elif row.role != "paused":
             before, roles[row.node] = roles.get(row.node), row.role
             if row.role == "leader" and before != "leader":
-                epoch = f" ({trace.epoch_word} {trace.epoch_text(row.epoch)})" if row.epoch else ""
-                text = f"node {row.node} {'becomes' if row.time_ms else 'is'} the leader{epoch}"
+                text = f"node {row.node} {'becomes' if row.time_ms else 'is'} the leader"
+                # Paxos elects only once, and its winner may have seen a rival's later ballot.
+                if row.epoch and not elects_once:
+                    text += f" ({trace.epoch_word} {trace.epoch_text(row.epoch)})"
             elif before == "leader" and row.role in ("follower", "candidate"):
                 text = f"node {row.node} steps down"
             elif row.role == "candidate" and not messages:
@@ -120,8 +124,9 @@ def _format_events(events: Sequence[_Event]) -> str:
         else:
             text = f"{_name_nodes(nodes)} send{s} {text} to {_name_nodes(receivers)}"
     elif first.group is not None:
-        again = f", {len(events)} times in all" if len(events) > len(nodes) else ""
-        text = f"{_name_nodes(nodes)} run{s} for election{again}"
+        text = f"{_name_nodes(nodes)} run{s} for election"
+        if len(events) > len(nodes):
+            text += f", {len(events)} times until {events[-1].at_ms:.0f} ms"
     return f"{first.at_ms:>9.1f} ms  {text}"
 
 

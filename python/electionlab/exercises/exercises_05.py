@@ -19,7 +19,7 @@ _MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
     Node 1 is the only proposer among five nodes. Three other nodes crash just after their promises
     arrive. Configure `el.Paxos(nodes=5, ...)` with safe quorums so that a value is still chosen.
 
-    - only two nodes are left, so you need accept_quorum={'at_least': 2}.
+    - only two nodes are left, so you need accept_quorum=el.Quorum.at_least(2).
     - every prepare quorum must share a node with every pair of nodes. How large does it have to be?
     - require four promises and two acceptances, because 4 + 2 is more than 5.
 """)

@@ -32,7 +32,7 @@ _ONE_TERM = Bounds(epoch=1, copies=1)
 
     With three Raft nodes, the shortest run that elects a leader has three steps: a timer expires, a
     request arrives, and a reply arrives. How many steps does it take with five nodes? Count on
-    paper first. To confirm your answer, give the checker an invariant that any leader violates.
+    paper first. To confirm your answer, give the checker an invariant that says that no node leads.
 
     - a candidate needs three votes out of five, and one of them is its own.
     - count only the timers that expire and the messages that arrive.
