@@ -323,10 +323,11 @@ def describe_cut(links: CutLinks, labels: Sequence[Label], members: int, *, limi
     if groups is not None:
         sides = [[str(labels[node - 1]) for node in group] for group in groups]
         # Where a service elects, it matters most which side still reaches it.
-        cut_off = {min(link) for link in links if max(link) > members}
+        lost = [sorted(link) for link in links if min(link) <= members < max(link)]
+        cut_off, services = {node for node, _ in lost}, {service for _, service in lost}
         for group, side in zip(groups, sides, strict=True):
             if cut_off and cut_off.isdisjoint(group):
-                side.append("service" if len(labels) == members + 1 else "services")
+                side.append("service" if len(services) == 1 else "services")
         return "partition " + " | ".join("{" + ", ".join(side) + "}" for side in sides)
     ways = [
         f"{labels[a - 1]}{'↔' if (b, a) in links else '→'}{labels[b - 1]}"

@@ -557,7 +557,7 @@ def test_cuts_are_described_in_words() -> None:
     sides = frozenset(itertools.permutations([1, 2, 3], 2))
     assert timeline.describe_cut(sides, range(1, 4), 3) == "partition {1} | {2} | {3}"
     isolated = frozenset({(1, 2), (2, 1), (1, 3), (3, 1)})
-    assert timeline.describe_cut(isolated, range(1, 4), 2) == "partition {1} | {2, service}"
+    assert timeline.describe_cut(isolated, range(1, 5), 2) == "partition {1} | {2, service}"
     assert timeline.groups_of(both, 4) is None
 
 
