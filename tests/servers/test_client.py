@@ -63,7 +63,7 @@ from tests.servers.external import (
 )
 from tests.servers.helpers import is_running
 from tests.support import ROOT
-from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
+from tests.waiting import DEADLINE_S, ctrl_c_raises, read_until, wait_until
 
 Records = list[logging.LogRecord]
 WRONG_PASSWORD = "incorrect-horse"
@@ -531,15 +531,30 @@ def test_the_next_leader_starts_after_the_block_has_ended(
         call.result(DEADLINE_S)
 
 
-@etcd_only
-def test_a_block_that_never_ends_keeps_the_key_only_for_its_lease(
+def test_a_block_keeps_its_lease_after_close_for_as_long_as_it_runs(
     server: Server, new: Contenders, records: Records
 ) -> None:
-    election = new(server, ttl_s=2)
-    with election.lead():
-        new.background(election.close).result(DEADLINE_S)
-        assert server.keys(new.path) == []
-    assert messages(records, logging.WARNING)
+    a, b = new(server, ttl_s=4), new(server, "b")
+
+    async def main() -> None:
+        async with a.lead() as leadership:
+            calls = [new.queue(server, b), new.background(a.close)]
+            with pytest.raises(asyncio.CancelledError):
+                await asyncio.sleep(DEADLINE_S)
+            # The wait is logged after more than a TTL, and no second cancellation comes.
+            while not any("keeps its lease" in text for text in messages(records, logging.WARNING)):
+                await asyncio.sleep(0.1)
+            assert b.leader() == ("a", leadership.token)
+            assert not any(call.done() for call in calls)
+            server.delete(deleted := server.keys(new.path)[0])
+            with pytest.raises(asyncio.CancelledError):
+                await asyncio.sleep(DEADLINE_S)
+        for call in calls:
+            call.result(DEADLINE_S)
+        assert deleted not in server.keys(new.path)
+
+    asyncio.run(main())
+    assert any("stopped leading" in text for text in messages(records, logging.WARNING))
 
 
 @etcd_only
@@ -955,6 +970,44 @@ def test_every_address_of_a_name_is_tried(
         assert election.campaign(DEADLINE_S).token
 
 
+@pytest.mark.parametrize("dns", ["fails", "hangs"])
+def test_a_leader_reconnects_to_the_known_address_while_dns_is_down(
+    server: Server, new: Contenders, records: Records, monkeypatch: pytest.MonkeyPatch, dns: str
+) -> None:
+    port, real = int(server.address.split(":")[1]), socket.getaddrinfo
+    is_down, answers = threading.Event(), threading.Event()
+    lookups: set[threading.Thread] = set()
+
+    def resolve(host: str, *arguments: Any, **options: Any) -> list[Any]:
+        if host == "servers.test" and is_down.is_set():
+            lookups.add(threading.current_thread())
+            answers.wait(DEADLINE_S if dns == "hangs" else 0)
+            raise socket.gaierror(socket.EAI_AGAIN, "Temporary failure in name resolution")
+        return real("127.0.0.1", *arguments, **options)
+
+    def break_connections() -> set[threading.Thread]:
+        for link in psutil.Process().net_connections():
+            if link.raddr and link.raddr.port == port and not lookups:
+                with (
+                    contextlib.suppress(OSError),
+                    socket.fromfd(link.fd, link.family, link.type) as same,
+                ):
+                    same.shutdown(socket.SHUT_RDWR)
+        return lookups
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    with new(server, endpoints=f"servers.test:{port}", ttl_s=6) as election:
+        leadership = election.campaign()
+        is_down.set()
+        try:
+            wait_until(break_connections, "it looks the name up again")
+            wait_for_renewal(records, leadership)
+        finally:
+            answers.set()
+    for thread in lookups:
+        thread.join()
+
+
 def test_renewed_certificates_are_used(
     secure: Server, certificate: Certificate, new: Contenders, tmp_path: Path
 ) -> None:
@@ -1015,8 +1068,11 @@ def test_a_contender_recovers_after_zookeeper_has_lost_its_data(
 
 # --- The command ----------------------------------------------------------------------------------
 
-#: Prints the id of a grandchild that ignores SIGTERM, and reports its own SIGTERM.
-STUBBORN = 'trap "" TERM; sleep 600 & trap "echo TERM" TERM; echo $!; wait; wait'
+#: Prints the id of an orphan in another session that ignores SIGTERM, and reports its own SIGTERM.
+STUBBORN = """
+trap "" TERM; sleep 600 & trap "echo TERM" TERM
+setsid -f sh -c 'trap "" TERM; echo $$; exec sleep 600'; wait; wait
+"""
 
 
 def lead_arguments(server: Server, new: Contenders, script: str, *options: str) -> list[str]:
@@ -1032,7 +1088,11 @@ def leading(server: Server, new: Contenders, script: str, *options: str) -> Iter
         "electionlab.client",
         *lead_arguments(server, new, script, *options),
     ]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+    pipe = subprocess.PIPE
+    with (
+        ctrl_c_raises(),
+        subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process,
+    ):
         try:
             yield process
         finally:
@@ -1047,13 +1107,13 @@ def test_the_command_passes_the_token_signals_and_the_exit_code(
     with leading(server, new, script, "--name=first") as first:
         token = int(first.stdout.readline())
         assert new(server).leader() == ("first", token)
-        with leading(server, new, "echo ran", "--once") as once:
-            assert (once.stdout.read(), once.wait()) == ("", 123)
+        with leading(server, new, "echo ran", "--no-wait") as late:
+            assert (late.stdout.read(), late.wait()) == ("", 123)
         with leading(server, new, "echo ran") as waiter:
             wait_until(lambda: server.keys(new.path)[1:], "it waits")
             waiter.terminate()
             assert (waiter.stdout.read(), waiter.wait()) == ("", 128 + signal.SIGTERM)
-        [watchdog] = [each for each in psutil.Process(first.pid).children() if each.name() != "sh"]
+        [watchdog] = psutil.Process(first.pid).children()
         watchdog.send_signal(signal.SIGUSR1)
         first.send_signal(signal.SIGUSR1)
         assert first.stdout.readline() == "USR1\n"
@@ -1064,7 +1124,7 @@ def test_the_command_passes_the_token_signals_and_the_exit_code(
 
 
 @etcd_only
-@pytest.mark.parametrize("end", ["deleted", "killed", "frozen", "exit"])
+@pytest.mark.parametrize("end", ["deleted", "killed", "frozen", "watchdog killed"])
 def test_no_process_of_the_program_outlives_the_leadership(
     server: Server, new: Contenders, end: str
 ) -> None:
@@ -1073,16 +1133,94 @@ def test_no_process_of_the_program_outlives_the_leadership(
         successor = new.queue(server, new(server))
         if end == "deleted":
             server.delete(server.keys(new.path)[0])
-        elif end == "exit":
-            os.kill(os.getpgid(grandchild), signal.SIGKILL)
+        elif end == "watchdog killed":
+            psutil.Process(command.pid).children()[0].kill()
         else:
             command.send_signal(signal.SIGKILL if end == "killed" else signal.SIGSTOP)
-        if end in ("frozen", "exit"):
+        if end in ("frozen", "watchdog killed"):
             successor.result(DEADLINE_S)
             assert not is_running(grandchild)
         wait_until(lambda: not is_running(grandchild), "the grandchild has ended")
         command.send_signal(signal.SIGCONT)
-        assert command.wait(DEADLINE_S) == {"killed": -9, "exit": 128 + 9}.get(end, 124)
+        assert command.wait(DEADLINE_S) == {"killed": -9, "watchdog killed": 125}.get(end, 124)
+        assert f"({grandchild})" in command.stderr.read()
+
+
+def test_the_command_leads_until_the_last_process_has_ended_and_names_it(
+    server: Server, new: Contenders
+) -> None:
+    with leading(server, new, "setsid -f sh -c 'echo $$; exec cat'", "--ttl=4") as command:
+        orphan = int(command.stdout.readline())
+        successor = new.queue(server, new(server))
+        read_until(command.stderr.fileno(), rf"cat \({orphan}\)")  # It takes more than the TTL.
+        assert not successor.done()
+        assert command.communicate("all of it", DEADLINE_S)[0] == "all of it"
+        assert command.returncode == 0
+        successor.result(DEADLINE_S)
+
+
+@etcd_only
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_a_signal_reaches_all_processes_and_a_second_one_kills_them(
+    server: Server, new: Contenders, number: int
+) -> None:
+    orphan = 'trap "echo signalled" TERM INT; echo $$; while :; do sleep 0.05; done'
+    script = f"trap 'exit 0' TERM INT; setsid -f sh -c '{orphan}'; read line"
+    with leading(server, new, script) as command:
+        pid = int(command.stdout.readline())
+        command.send_signal(number)
+        assert command.stdout.readline() == "signalled\n"
+        time.sleep(0.3)
+        assert is_running(pid)
+        assert server.keys(new.path)
+        command.send_signal(number)
+        assert command.wait(DEADLINE_S) == 128 + signal.SIGKILL
+        assert not is_running(pid)
+        read_until(command.stderr.fileno(), rf"SIGKILL.*\({pid}\)")
+    assert server.keys(new.path) == []
+
+
+@etcd_only
+@pytest.mark.parametrize(
+    ("script", "code"),
+    [
+        ("trap 'exit 0' TERM; echo; while :; do :; done", 0),
+        ("trap 'exit 0' TERM; sh -c 'echo; exec sleep 600' | cat", 143),
+        ("(while kill -0 $$; do sleep 0.01; done; echo; exec sleep 600) &", 143),
+    ],
+    ids=["alone", "pipeline", "orphan"],
+)
+def test_the_exit_code_is_0_only_if_sigterm_cannot_have_cut_a_process_short(
+    server: Server, new: Contenders, script: str, code: int
+) -> None:
+    with leading(server, new, script, "--min-hold=600") as command:
+        command.stdout.readline()
+        command.terminate()
+        assert command.wait(DEADLINE_S) == code
+
+
+@etcd_only
+def test_the_command_reaps_orphans_as_pid_1(server: Server, new: Contenders) -> None:
+    container = ["unshare", "-Urpf", "--mount-proc", "--kill-child"]
+    if subprocess.call([*container, "true"]):
+        pytest.skip("this system allows no PID namespaces")
+    # One orphan is the job's, and one is not. A zombie would keep its folder in /proc.
+    script = "for pid in $OTHER $(sleep 600 >&- & echo $!); do kill $pid; "
+    script += "while [ -e /proc/$pid ]; do sleep 0.01; done; done"
+    command = [*container, "sh", "-c", 'sleep 600 & sleep 600 & OTHER=$! exec "$@"', "sh"]
+    command += [sys.executable, "-m", "electionlab.client", *lead_arguments(server, new, script)]
+    assert subprocess.call(command, timeout=DEADLINE_S) == 0
+
+
+@etcd_only
+def test_a_program_that_cannot_start_leaves_the_job_to_another_copy(
+    server: Server, new: Contenders, tmp_path: Path
+) -> None:
+    (program := tmp_path / "empty").touch(0o755)
+    arguments = lead_arguments(server, new, "", "--min-hold=600")[:-3]
+    command = [sys.executable, "-m", "electionlab.client", *arguments, str(program)]
+    assert subprocess.call(command, timeout=DEADLINE_S) == 126
+    assert server.keys(new.path) == []
 
 
 @etcd_only

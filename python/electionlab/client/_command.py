@@ -14,28 +14,32 @@ import os
 import queue
 import shutil
 import signal
-import subprocess
 import sys
-import time
 from collections.abc import Iterator, Sequence
 
-from . import _watchdog
 from ._election import Election, Leadership
 from ._errors import ClosedError, ElectionError
 from ._etcd import EtcdElection
-from ._service import CLOCK, log, now_s
+from ._job import Job
+from ._service import LongWait, log, now_s
+from ._settings import seconds
 from ._waiting import SLICE_S, Flag
+from ._watchdog import describe, send_signal
 from ._zookeeper import ZooKeeperElection
 
 #: The exit codes. The last three are those of `timeout` and `env`.
 NOT_ELECTED, LOST, FAILED, NOT_EXECUTABLE, NOT_FOUND = range(123, 128)
+#: Signals within this time count as one, because `timeout` signals its child and then its group.
+_SAME_SIGNAL_S = 0.1
 
 _HELP = f"""\
-The program gets the fencing token in ELECTIONLAB_TOKEN. If the leadership is
-lost, its process group gets SIGTERM and then SIGKILL.
+The program gets the fencing token in ELECTIONLAB_TOKEN. This copy leads until
+the program and all its descendants have ended. If the leadership is lost, they
+get SIGTERM and then SIGKILL. SIGTERM and Ctrl-C are passed to all of them, and
+a second such signal kills them.
 
-Exit codes: the program's, or 128 plus the signal that ended it, or:
-  {NOT_ELECTED}  another copy leads, and --once was given
+Exit codes: the program's, or 128 plus the signal that ended the job, or:
+  {NOT_ELECTED}  another copy leads, and --no-wait was given
   {LOST}  the leadership was lost
   {FAILED}  the election failed
   {NOT_EXECUTABLE}  the program could not be started
@@ -59,7 +63,14 @@ def _parser(prog: str | None) -> argparse.ArgumentParser:
         servers.add_argument(system, metavar="SERVERS", help="host:port, separated by commas")
     add = parser.add_argument
     add("path", metavar="PATH", help="the name of the election, such as /jobs/backup")
-    add("--once", action="store_true", help="exit instead of waiting if another copy leads")
+    add("--no-wait", action="store_true", help="exit instead of waiting if another copy leads")
+    add(
+        "--min-hold",
+        type=float,
+        default=0,
+        metavar="SECONDS",
+        help="lead for at least this long, so that a late copy with --no-wait skips the job",
+    )
     add(
         "--ttl",
         dest="ttl_s",
@@ -90,8 +101,11 @@ def main(arguments: Sequence[str] | None = None, prog: str | None = None) -> int
         if "ELECTIONLAB_PASSWORD" not in os.environ:
             parser.error("--user needs the password in the variable ELECTIONLAB_PASSWORD")
         options["password"] = os.environ.pop("ELECTIONLAB_PASSWORD")
-    etcd, zookeeper, once, verbose = map(options.pop, ("etcd", "zookeeper", "once", "verbose"))
+    etcd, zookeeper, no_wait, verbose = map(
+        options.pop, ("etcd", "zookeeper", "no_wait", "verbose")
+    )
     try:
+        min_hold_s = seconds("--min-hold", options.pop("min_hold"), zero=True)
         kind = ZooKeeperElection if etcd is None else EtcdElection
         election = kind(etcd or zookeeper or "", **options)
     except (ValueError, ImportError) as error:
@@ -106,8 +120,9 @@ def main(arguments: Sequence[str] | None = None, prog: str | None = None) -> int
     while (descriptor := os.open(os.devnull, os.O_RDWR)) <= 2:
         pass
     os.close(descriptor)
-    with _queued_logging():
-        code = _Supervisor(election).run(program, once=once)
+    supervisor = _Supervisor(election)
+    with contextlib.closing(Job()) as job, _queued_logging():
+        code = supervisor.run(job, program, 0 if no_wait else None, min_hold_s)
     if code == 128 + signal.SIGINT:
         # A shell ends its loop after Ctrl-C only if the command has died of the signal.
         signal.signal(signal.SIGINT, signal.SIG_DFL)
@@ -130,55 +145,41 @@ def _queued_logging() -> Iterator[None]:
         listener.stop()
 
 
-@contextlib.contextmanager
-def _watchdog_pipe() -> Iterator[int]:
-    """Starts the watchdog, and yields the descriptor for its messages."""
-    theirs, ours = os.pipe()
-    clock = time.CLOCK_MONOTONIC if CLOCK is None else CLOCK
-    # With another name and session, it survives `pkill` of the command and a signal to its group.
-    command = [sys.executable, "-I", "-S", "-", str(theirs), str(clock)]
-    with (
-        open(_watchdog.__file__, "rb") as script,
-        subprocess.Popen(
-            command,
-            stdin=script,
-            pass_fds=[theirs],
-            start_new_session=True,
-            # A service manager sends its signals to all processes.
-            preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals()),
-        ),
-    ):
-        os.close(theirs)
-        try:
-            yield ours
-        finally:
-            os.close(ours)
-
-
 class _Supervisor:
-    """Waits for the leadership, and runs the program in a process group of its own."""
+    """Handles the signals, waits for the leadership, and keeps it until the job has ended."""
 
     def __init__(self, election: Election) -> None:
         self._election = election
         self._is_elected = False
+        #: The signals that have not been passed on yet.
         self._signals: list[int] = []
+        #: The signal that first asked the command to stop, and when it came.
+        self._stop_signal, self._stop_s = 0, 0.0
         self._changed = Flag()
-
-    def run(self, program: list[str], *, once: bool) -> int:
-        for name in ("HUP", "INT", "QUIT", "TERM", "USR1", "USR2", "WINCH"):
+        self._stop_signals = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT)
+        others = (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2, signal.SIGWINCH)
+        for number in (*self._stop_signals, *others):
             # The program inherits that a signal is ignored, as under nohup.
-            if signal.getsignal(number := signal.Signals[f"SIG{name}"]) != signal.SIG_IGN:
+            if signal.getsignal(number) != signal.SIG_IGN:
                 signal.signal(number, self._on_signal)
-        signal.signal(signal.SIGCHLD, lambda *_: self._changed.set())
+        signal.signal(signal.SIGCHLD, self._reap)
+
+    def run(self, job: Job, program: list[str], timeout_s: float | None, min_hold_s: float) -> int:
         try:
+            if not job.has_watchdog:
+                raise ElectionError("the watchdog process did not start")
             with (
-                _watchdog_pipe() as watchdog,
                 self._election,
-                self._election.lead(timeout_s=0 if once else None) as leadership,
+                self._election.lead(timeout_s) as leadership,
+                leadership._ended.calling(self._changed.set),
             ):
-                self._is_elected = True
-                if not self._signals:
-                    return self._supervise(program, leadership, watchdog)
+                self._is_elected, until_s = True, now_s() + min_hold_s
+                if not self._stop_signal:
+                    code = self._run_job(job, program, leadership)
+                    while job.pid and now_s() < until_s and not self._stop_signal:
+                        if leadership.lost.wait(SLICE_S):
+                            break
+                    return code
         except ClosedError:
             pass
         except TimeoutError as error:
@@ -187,75 +188,92 @@ class _Supervisor:
         except ElectionError as error:
             log.error("%s", error)
             return FAILED
-        return 128 + self._signals[0]
+        return 128 + self._stop_signal
 
     def _on_signal(self, number: int, frame: object) -> None:
-        if self._is_elected:
+        if number in self._stop_signals or (number == signal.SIGHUP and not self._is_elected):
+            if not self._stop_signal:
+                self._stop_signal, self._stop_s = number, now_s()
+                self._signals.append(number)
+            elif now_s() > self._stop_s + _SAME_SIGNAL_S:
+                self._signals.append(signal.SIGKILL)
+            if not self._is_elected:
+                self._election.close()
+        elif self._is_elected:
             self._signals.append(number)
-            self._changed.set()
-        elif number not in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGWINCH):
-            self._signals.append(number)
-            self._election.close()
+        self._changed.set()
 
-    def _supervise(self, program: list[str], leadership: Leadership, watchdog: int) -> int:
-        grace_s = leadership._grace_s
+    def _reap(self, number: int, frame: object) -> None:
+        # As PID 1, the command also inherits orphans that are not the job's.
+        with contextlib.suppress(ChildProcessError):
+            while os.waitpid(-1, os.WNOHANG)[0]:
+                pass
+        self._changed.set()
 
-        def tell_watchdog(group: int) -> None:
-            os.write(watchdog, _watchdog.MESSAGE.pack(group, leadership._until_s + grace_s))
-
+    def _run_job(self, job: Job, program: list[str], leadership: Leadership) -> int:
         if leadership.lost:
             return LOST
+        grace_s = leadership._grace_s
+        environment = {**os.environ, "ELECTIONLAB_TOKEN": str(leadership.token)}
         try:
-            child = subprocess.Popen(
-                program,
-                env={**os.environ, "ELECTIONLAB_TOKEN": str(leadership.token)},
-                close_fds=False,
-                start_new_session=True,
-                # The child reports itself, in case the command is killed just after the fork.
-                preexec_fn=lambda: tell_watchdog(os.getpid()),
-            )
-        except OSError as error:
-            hint = "; a script must begin with #!" if error.errno == errno.ENOEXEC else ""
-            log.error("%s: %s%s", program[0], error.strerror, hint)
-            return NOT_EXECUTABLE
-        try:
-            with leadership._ended.calling(self._changed.set):
-                while child.poll() is None and not leadership.lost:
-                    tell_watchdog(child.pid)
-                    self._forward_signals(child)
-                    self._changed.wait(min(SLICE_S, leadership.remaining_s))
-                    self._changed.clear()
-            if leadership.lost:
-                return LOST
-            return child.returncode if child.returncode >= 0 else 128 - child.returncode
-        except BrokenPipeError:
-            log.error("the watchdog process has ended, so the program is stopped")
-            return FAILED
+            job.start(program, environment, leadership._until_s + grace_s)
+            code = self._supervise(job, leadership)
         finally:
-            # After any other loss, the next leader may be at work already.
-            has_time = leadership.reason in (None, "expired")
-            kill_at_s = min(now_s(), leadership._until_s) + (grace_s if has_time else 0.02)
-            if not _end_session(child, signal.SIGTERM, kill_at_s):
-                _end_session(child, signal.SIGKILL, now_s() + grace_s)
-            if child.poll() is None:
-                log.error("process %d could not be stopped; is it another user's?", child.pid)
-            with contextlib.suppress(BrokenPipeError):
-                tell_watchdog(0)
+            if job.is_running():
+                # After any other loss, the next leader may be at work already.
+                has_time = leadership.reason in (None, "expired")
+                job.stop(signal.SIGTERM)
+                if not job.wait(
+                    min(now_s(), leadership._until_s) + (grace_s if has_time else 0.02)
+                ):
+                    job.kill(grace_s)
+        if job.error is not None:
+            hint = "; a script must begin with #!" if job.error.errno == errno.ENOEXEC else ""
+            log.error("%s: %s%s", program[0], job.error.strerror, hint)
+            return NOT_EXECUTABLE
+        if leadership.lost or job.timed_out:
+            return LOST
+        if not job.has_watchdog:
+            log.error("the watchdog process has ended, so the job cannot run")
+            return FAILED
+        return code
 
-    def _forward_signals(self, child: subprocess.Popen[bytes]) -> None:
-        while self._signals:
-            number = self._signals.pop(0)
-            # A terminal would have sent these to the whole group.
-            to_group = number in (signal.SIGINT, signal.SIGQUIT, signal.SIGWINCH)
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                (os.killpg if to_group else os.kill)(child.pid, number)
+    def _supervise(self, job: Job, leadership: Leadership) -> int:
+        """Passes signals on until the job or the leadership ends, and returns the job's code."""
+        wait, was_alone, was_killed = LongWait(), False, False
+        while job.is_running() and job.has_watchdog and not leadership.lost:
+            job.set_deadline(leadership._until_s + leadership._grace_s)
+            while self._signals:
+                number = self._signals.pop(0)
+                if number == signal.SIGKILL:
+                    job.stop(number)
+                    was_killed = True
+                elif number in self._stop_signals:
+                    was_alone = [process.pid for process in job.stop(number)] == [job.pid]
+                else:
+                    _forward(job, number)
+            if was_killed:  # A process may have left its group just before the signal.
+                send_signal(job.processes(), signal.SIGKILL)
+            if (self._stop_signal or job.exit_code is not None) and (waited_s := wait.due_s()):
+                left = describe(job.processes())
+                log.warning("still leading, after waiting %.0f s for the end of %s", waited_s, left)
+            self._changed.wait(min(SLICE_S, leadership.remaining_s))
+            self._changed.clear()
+        if was_killed:
+            return job.exit_code or 128 + signal.SIGKILL
+        # A program's 0 does not tell whether the signal has cut another process short.
+        if self._stop_signal and not was_alone and not job.exit_code:
+            log.warning("a signal came before the job's end, so its work may be incomplete")
+            return 128 + self._stop_signal
+        return job.exit_code or 0
 
 
-def _end_session(child: subprocess.Popen[bytes], number: int, until_s: float) -> bool:
-    """Sends a signal to the child's session, and returns whether it is empty in time."""
-    exists = _watchdog.signal_session(child.pid, number)
-    while exists and now_s() < until_s:
-        time.sleep(0.002)
-        child.poll()
-        exists = _watchdog.signal_session(child.pid, 0)
-    return not exists
+def _forward(job: Job, number: int) -> None:
+    """Passes on a signal that does not ask the job to stop."""
+    if number == signal.SIGWINCH:
+        send_signal(job.processes(), number)
+    elif job.exit_code is None:
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.kill(job.pid, number)
+    else:
+        log.warning("%s is ignored, because the program has ended", signal.Signals(number).name)

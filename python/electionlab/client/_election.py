@@ -38,7 +38,7 @@ from ._errors import (
     UnavailableError,
 )
 from ._fork import check_process, stay_in
-from ._service import Backoff, Entry, Leader, Service, log, now_s
+from ._service import Backoff, Entry, Leader, LongWait, Service, log, now_s
 from ._settings import File, make_settings, seconds
 from ._waiting import SLICE_S, Flag, Waits, in_signal_handler, run, run_async
 
@@ -206,12 +206,11 @@ class Leadership:
 
     def _update(self, end: Reason | None = None, *, until_s: float | None = None) -> None:
         """Ends the leadership if its time is up, and otherwise ends or extends it as asked."""
-        if self._reasons:
-            return
         if reason := "expired" if now_s() >= self._until_s else end:
-            self._reasons.append(reason)
-            self._ended.set()
-        elif until_s is not None:
+            if not self._reasons:
+                self._reasons.append(reason)
+                self._ended.set()
+        elif until_s is not None and self._reasons[:1] in ([], ["resigned"]):
             self._until_s = until_s
 
 
@@ -239,6 +238,18 @@ class _Campaign:
         """Whether the contender is waiting or leading."""
         return not (
             self._withdrawn.is_set() or self._error or (self.leadership and self.leadership.lost)
+        )
+
+    @property
+    def draining(self) -> bool:
+        """Whether the leader has resigned, but keeps its lease because its block still runs."""
+        leadership = self.leadership
+        return (
+            self.block is not None
+            and leadership is not None
+            and self._withdrawn.is_set()
+            and leadership.reason in (None, "resigned")  # `withdraw` sets its flag first.
+            and now_s() < leadership._until_s
         )
 
     # --- the application's threads ----------------------------------------------------------------
@@ -338,8 +349,12 @@ class _Campaign:
         stay_in(pid)
         if self.leadership is not None:
             self.leadership._update("resigned")
-            report = log.info if self.leadership.reason == "resigned" else log.warning
-            report("%s: stopped leading (%s)", election._label, self.leadership.reason)
+            reason: str | None = self.leadership.reason
+            if reason == "resigned" and self.block is not None:
+                reason = "lost while its block was still ending"
+                self.leadership._until_s = min(self.leadership._until_s, now_s())
+            report = log.info if reason == "resigned" else log.warning
+            report("%s: stopped leading (%s)", election._label, reason)
             # Keep the key while the former leader stops its work, for as long as the lease lasts.
             self._released.wait(entry.valid_from_s + entry.ttl_s - now_s())
             stay_in(pid)
@@ -351,10 +366,16 @@ class _Campaign:
             log.warning("%s: its key is left to expire: %s", election._label, str(error))
 
     def _hold_entry(self, entry: Entry) -> None:
-        """Keeps an entry in the queue, until the campaign ends or the lease may have expired."""
+        """Keeps an entry in the queue, until the work has ended or the lease may have expired."""
         election, pid = self._election, os.getpid()
         backoff = Backoff(f"{election._label}: a request", election._settings.timeout_s)
-        while self.active and os.getpid() == pid:
+        wait = LongWait()
+        while (self.active or self.draining) and os.getpid() == pid:
+            if self.draining and (waited_s := wait.due_s()):
+                log.warning(
+                    "%s: resigned %.0f s ago, but keeps its lease until its block ends",
+                    *(election._label, waited_s),
+                )
             if self.leadership is not None and entry.rivals:
                 self.leadership._update("rival")
                 return
@@ -380,7 +401,7 @@ class _Campaign:
                     self._record_renewal(entry)
                 elif self._changed.wait(entry.renew_at_s - now_s()):
                     self._changed.clear()
-                    if self.active:
+                    if self.active or self.draining:
                         entry.refresh()
                 else:
                     continue
@@ -391,7 +412,7 @@ class _Campaign:
                     raise
                 self._status = str(error)
                 self._changed.set()
-                self._withdrawn.wait(backoff.failed(error))
+                (self._released if self.leadership else self._withdrawn).wait(backoff.failed(error))
 
     def _report_place(self, entry: Entry) -> None:
         status = f"{len(entry.ahead)} ahead of it in the queue"
@@ -468,25 +489,29 @@ def _cancelling_at_loss(leadership: Leadership) -> Iterator[None]:
     # Python 3.10 does not count cancellations, so it takes two at the same time for one.
     count = getattr(task, "cancelling", lambda: 0)
     before, is_inside, cancels = count(), True, 0
+    lost_s = math.inf
     timer: asyncio.Handle
 
     def check() -> None:
-        nonlocal timer
-        if is_inside and not cancels:
-            timer.cancel()
-            if leadership.lost.is_set():
-                # After a resignation the key is kept, so the cleanup may use the whole lease.
-                end_s = math.inf if leadership.reason == "resigned" else now_s()
-                cancel(again_in_s=min(end_s, leadership._until_s) + leadership._grace_s - now_s())
-            else:
-                timer = loop.call_later(min(SLICE_S, leadership.remaining_s), check)
-
-    # A cancellation can be swallowed, for example by `asyncio.wait_for` before Python 3.12.
-    def cancel(again_in_s: float = 0.001) -> None:
-        nonlocal timer, cancels
-        if task.cancel():
-            cancels += 1
-            timer = loop.call_later(again_in_s, cancel)
+        nonlocal timer, cancels, lost_s
+        if not is_inside:
+            return
+        timer.cancel()
+        if leadership.lost.is_set():
+            # After a resignation, the cleanup may go on for as long as the lease is renewed.
+            if leadership.reason != "resigned":
+                lost_s = min(lost_s, now_s())
+            left_s = min(lost_s, leadership._until_s) + leadership._grace_s - now_s()
+            if not cancels:
+                log.info("%s: cancelling its block", leadership._election._label)
+            # A cancellation can be swallowed, for example by `asyncio.wait_for` before Python 3.12.
+            if not cancels or left_s <= 0:
+                if not task.cancel():
+                    return
+                cancels += 1
+        else:
+            left_s = leadership.remaining_s
+        timer = loop.call_later(max(0.001, min(SLICE_S, left_s)), check)
 
     timer = loop.call_soon(check)
     try:
@@ -566,7 +591,10 @@ class _Worker:
     def leaving(self, campaigns: list[_Campaign], timeout_s: float = math.inf) -> Waits:
         """Waits until campaigns have left the queue, and after `close` until the thread ends."""
         election = self._election
-        # The block and the deletion can each take one TTL, and each endpoint can time out.
+        for campaign in campaigns:
+            while campaign.draining and os.getpid() == self.pid:
+                yield campaign.finished, SLICE_S
+        # After a loss, the block and the deletion can each take one TTL. Endpoints can time out.
         requests_s = (len(election._settings.endpoints) + 2) * max(2, election._settings.timeout_s)
         until_s = now_s() + min(timeout_s, 2 * election._granted_ttl_s + requests_s)
         for campaign in campaigns:
@@ -824,9 +852,9 @@ class Election(abc.ABC):
     def resign(self) -> None:
         """Steps down or leaves the queue, so that the next contender can lead.
 
-        It sets ``leadership.lost`` at once and stops renewing the lease. The key is deleted when
-        the block of `lead`, if there is one, has ended, or when the lease runs out. If no server
-        answers for one TTL, the client logs a warning and leaves the key to expire.
+        It sets ``leadership.lost`` at once. The lease is renewed until the block of `lead`, if
+        there is one, has ended, so a block that hangs keeps the others waiting. Then the key is
+        deleted. If no server answers for one TTL, the client logs that and lets the key expire.
 
         The call waits for all this, except in a signal handler and in the thread of the block,
         where it returns at once. A contender that neither waits nor leads has nothing to do.
@@ -980,8 +1008,10 @@ class Election(abc.ABC):
                 problems[str(error)] = error
                 refused = first and any(isinstance(e, HandshakeError) for e in problems.values())
                 is_over = (refused or now_s() >= until_s) and backoff.failures + 1 >= sum(
-                    len(endpoint.resolve()) for endpoint in self._settings.endpoints
+                    len(self._settings.resolve(endpoint)) for endpoint in self._settings.endpoints
                 )
+                if is_over and backoff.failures:
+                    log.warning("%s: %s failed and is no longer retried", self._label, activity)
                 if is_over or stop(backoff.failed(error)):
                     kind = RefusedError if refused else UnavailableError
                     text = "; ".join(list(problems)[-9:])

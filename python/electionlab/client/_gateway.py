@@ -168,7 +168,8 @@ class Gateway:
         with self._lock:
             if self._is_closed:
                 raise ClosedError("the connection to etcd is closed")
-            self._addresses = self._addresses or next(self._endpoints).resolve()
+            while not self._addresses:
+                self._addresses = self.settings.resolve(next(self._endpoints))
             endpoint = self._addresses[0]
             link = self._idle_connections.pop() if reuse and self._idle_connections else None
         link = link or http.client.HTTPConnection(endpoint.host, endpoint.port)

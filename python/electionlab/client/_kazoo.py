@@ -210,6 +210,12 @@ class _Session:
                     sasl_options=dict(settings.sasl_options) if settings.sasl_options else None,
                     default_acl=CREATOR_ALL_ACL if settings.user or settings.sasl_options else None,
                 )
+                # kazoo would forget the addresses while DNS is down, and has no public hook for it.
+                self._client._connection._expand_client_hosts = lambda: [
+                    (address.host, address.ip, address.port)
+                    for endpoint in settings.endpoints
+                    for address in settings.resolve(endpoint)
+                ]
                 self._client.add_listener(self._on_state)
                 self._client.start_async()
             return self._client
@@ -228,16 +234,7 @@ class _Session:
             problem = UnavailableError(f"{link.endpoint}: timed out before a session began")
             if now_s() - link.opened_s >= self.handshake_timeout_s * 0.9:
                 abort(link.socket)
-        raise problem or self._resolution_error()
-
-    def _resolution_error(self) -> UnavailableError:
-        # kazoo skips a name that it cannot resolve, so ask again to learn the reason.
-        for endpoint in self.settings.endpoints:
-            try:
-                socket.getaddrinfo(endpoint.host, endpoint.port)
-            except OSError as error:
-                return unavailable(endpoint, error)
-        return UnavailableError("not connected to ZooKeeper yet")
+        raise problem or UnavailableError("not connected to ZooKeeper yet")
 
     def call(self, what: str, send: Callable[[Any], list[Any]]) -> list[Any]:
         """Returns the replies to the requests that ``send`` makes with kazoo's client.

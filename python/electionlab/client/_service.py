@@ -149,3 +149,19 @@ class Backoff:
         if self.failures:
             log.info("%s succeeded at attempt %d", self._activity, self.failures + 1)
         self.failures, self._warn_at_s = 0, -math.inf
+
+
+class LongWait:
+    """Chooses when to log a wait: after 5 s, and whenever it has lasted twice as long."""
+
+    def __init__(self) -> None:
+        self._began_s = math.inf
+        self._next_s = 5.0
+
+    def due_s(self) -> float:
+        """Returns the seconds since the first call if a line is due, and otherwise 0."""
+        self._began_s = min(self._began_s, now_s())
+        if (waited_s := now_s() - self._began_s) < self._next_s:
+            return 0
+        self._next_s = 2 * waited_s
+        return waited_s

@@ -10,6 +10,7 @@ import os
 import re
 import socket
 import ssl
+import threading
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -34,15 +35,51 @@ class Endpoint(NamedTuple):
         name = f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
         return name if self.ip in ("", self.host) else f"{name} ({self.ip})"
 
-    def resolve(self) -> list[Endpoint]:
-        """Returns an endpoint for each address, or this one if connecting will report an error."""
+
+class _Resolver:
+    """Looks up the servers' names, and keeps their last addresses for when DNS fails or hangs."""
+
+    #: Once an address is known, a lookup may delay a renewal by only this long.
+    _WAIT_S = 0.1
+
+    def __init__(self, endpoints: tuple[Endpoint, ...]) -> None:
+        self._endpoints = endpoints
+        self._known: dict[Endpoint, list[Endpoint]] = {}
+        self._failing: set[Endpoint] = set()
+        self._lookups: dict[Endpoint, threading.Thread] = {}
+
+    def resolve(self, endpoint: Endpoint) -> list[Endpoint]:
+        """Returns the addresses. If no name has one, connecting to the name will report why."""
+        if not self._known:
+            if not self._look_up(endpoint):
+                return [endpoint]
+            for other in set(self._endpoints) - {endpoint}:
+                self._look_up(other)
+        elif self._known.get(endpoint) != [endpoint._replace(ip=endpoint.host)]:
+            lookup = self._lookups.get(endpoint)
+            if lookup is None or not lookup.is_alive():
+                lookup = self._lookups[endpoint] = threading.Thread(
+                    target=self._look_up, args=[endpoint], name="electionlab DNS", daemon=True
+                )
+                with contextlib.suppress(RuntimeError):  # Python 3.12 starts no thread at exit.
+                    lookup.start()
+                    lookup.join(self._WAIT_S)
+        return self._known.get(endpoint, [])[:]
+
+    def _look_up(self, endpoint: Endpoint) -> bool:
         try:
-            found = socket.getaddrinfo(self.host, self.port, type=socket.SOCK_STREAM)
-        except OSError:
-            return [self]
+            found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
+        except OSError as error:
+            if self._known and endpoint not in self._failing:
+                self._failing.add(endpoint)
+                log.warning("%s: %s; only known addresses are used", endpoint, str(error))
+            return False
         # Most servers on "localhost" listen only on IPv4.
         found.sort(key=lambda address: address[0] != socket.AF_INET)
-        return list(dict.fromkeys(self._replace(ip=str(address[4][0])) for address in found))
+        ips = dict.fromkeys(str(address[4][0]) for address in found)
+        self._known[endpoint] = [endpoint._replace(ip=ip) for ip in ips]
+        self._failing.discard(endpoint)
+        return True
 
 
 @dataclasses.dataclass(frozen=True)
@@ -50,6 +87,8 @@ class Settings:
     """Where the servers are, how to log in, and how long to wait for one reply."""
 
     endpoints: tuple[Endpoint, ...]
+    #: Returns an endpoint for each address of a name. It does so for at least one of the names.
+    resolve: Callable[[Endpoint], list[Endpoint]]
     timeout_s: float
     #: Returns the context for a new connection.
     tls: Callable[[], ssl.SSLContext] | None = None
@@ -96,7 +135,7 @@ def make_settings(
         user and isinstance(user, str) and isinstance(password, str)
     ):
         raise ValueError("user and password: give both as strings, or neither")
-    return Settings(addresses, timeout_s, tls, user, password)
+    return Settings(addresses, _Resolver(addresses).resolve, timeout_s, tls, user, password)
 
 
 def _parse_endpoints(
