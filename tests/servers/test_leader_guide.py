@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import itertools
 import os
-import queue
 import re
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +24,7 @@ from tests.support import ROOT
 from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
 
 PAGE = (ROOT / "docs/guides/leader_for_my_service.md").read_text(encoding="utf-8")
-BLOCKS = re.findall(r"^```(?:py|sh)\b[^\n]*\n(.*?)^```$", PAGE, re.M | re.S)
+BLOCKS = re.findall(r"^```(?:py|sh|text)\b[^\n]*\n(.*?)^```$", PAGE, re.M | re.S)
 PATH = "/jobs/backup"
 
 
@@ -101,7 +99,7 @@ def stop(terminals: Terminals, leader: tuple[int, str], how: signal.Signals) -> 
 
 def test_the_service_hands_over_after_a_deletion_ctrl_c_and_kill(etcd: str, tmp_path: Path) -> None:
     # No lease expires during this test, so each handover is due to what the reader did.
-    code = block("signal.signal", etcd).replace("ttl_s=10", "ttl_s=600")
+    code = block("default_int_handler", etcd).replace("ttl_s=10", "ttl_s=600")
     with three_terminals(tmp_path, code) as terminals:
         first = terminals.leader()
         terminals.wait_for(first[1], f"working with token {first[0]}")
@@ -127,7 +125,7 @@ def test_the_command_deletes_the_oldest_key_even_if_its_name_comes_last(etcd: st
 
 
 def test_the_service_hands_over_after_a_pause_and_a_crash(etcd: str, tmp_path: Path) -> None:
-    code = block("signal.signal", etcd).replace("ttl_s=10", "ttl_s=1")
+    code = block("default_int_handler", etcd).replace("ttl_s=10", "ttl_s=1")
     with three_terminals(tmp_path, code) as terminals:
         first = terminals.leader()
         terminals.copies[first[1]].send_signal(signal.SIGSTOP)
@@ -183,7 +181,7 @@ def test_the_commands_start_a_server_on_which_the_service_elects_a_leader(
         }
 
         [line] = re.findall("election = .*\n", block(f"client.{kind.__name__}", endpoint))
-        code = re.sub("election = .*\n", line, block("signal.signal"))
+        code = re.sub("election = .*\n", line, block("default_int_handler"))
         with three_terminals(tmp_path, code.replace("ttl_s=10", "ttl_s=4")) as terminals:
             first = terminals.leader()
             terminals.wait_for(first[1], f"working with token {first[0]}")
@@ -197,18 +195,6 @@ def test_the_commands_start_a_server_on_which_the_service_elects_a_leader(
         wait_until(lambda: not is_running(pid), "the server has stopped")
 
 
-def test_the_first_loop_works_with_its_token_and_resigns_if_a_step_fails(etcd: str) -> None:
-    with EtcdElection(etcd, PATH) as onlooker:
-
-        def do_one_step(fencing_token: int) -> None:
-            assert onlooker.leader() == ("host-a", fencing_token)
-            raise ZeroDivisionError
-
-        with pytest.raises(ZeroDivisionError):
-            exec(block("host-a", etcd), {"do_one_step": do_one_step})
-        assert onlooker.leader() is None
-
-
 def test_each_leader_continues_from_the_guarded_write_of_the_last(etcd: str) -> None:
     with EtcdElection(etcd, PATH) as election:
         for _ in range(2):
@@ -216,45 +202,109 @@ def test_each_leader_continues_from_the_guarded_write_of_the_last(etcd: str) -> 
         assert election.get("/progress/backup") == b"2"
 
 
-def test_the_observer_prints_each_change(etcd: str) -> None:
-    lines: queue.Queue[str] = queue.Queue()
-    with ThreadPoolExecutor() as pool, EtcdElection(etcd, PATH) as observer:
-        names = {"election": observer, "print": lambda *words: lines.put(" ".join(words))}
-        running = pool.submit(exec, block("observe()"), names)
-        assert lines.get(timeout=DEADLINE_S) == "nobody leads"
-        with EtcdElection(etcd, PATH, name="a") as election, election.lead():
-            assert lines.get(timeout=DEADLINE_S) == "a leads"
-        assert lines.get(timeout=DEADLINE_S) == "nobody leads"
-    running.result()
-
-
 def test_the_command_gives_its_program_the_token(etcd: str) -> None:
-    line = f"{sys.executable} -m " + block("electionlab lead", etcd)
+    line = f"{sys.executable} -m " + block("my token is", etcd)
     assert re.fullmatch(r"my token is \d+\n", subprocess.check_output(line, shell=True, text=True))
 
 
-def test_one_worker_of_gunicorn_leads_and_each_resigns_at_its_exit(
+def test_the_crontab_line_runs_a_short_job_on_one_of_three_copies(
     etcd: str, tmp_path: Path
 ) -> None:
-    # The master connects too, so that the workers inherit a connection.
-    code = block("post_worker_init", etcd).replace(f'"{PATH}")', f'"{PATH}", ttl_s=600).connect()')
-    (tmp_path / "conf.py").write_text(code)
-    command = [sys.executable, "-m", "gunicorn", "--preload", "--workers=3", "--bind=127.0.0.1:0"]
-    command += ["--graceful-timeout=600", f"-c{tmp_path}/conf.py", "wsgiref.simple_server:demo_app"]
-    with Processes() as processes, EtcdElection(etcd, PATH) as onlooker:
-        master = processes.start("gunicorn", command, env={**os.environ, "HOME": str(tmp_path)})
+    line = block("--min-hold", etcd).split(maxsplit=5)[5]
+    line = line.replace("/opt/venv/bin/", f"exec {sys.executable} -m ")
+    line = line.replace("/opt/backup.sh", "sh -c 'sleep 0.2; echo ran >> runs'")
+    with contextlib.ExitStack() as stack:
+        copies = []
+        for _ in range(3):
+            copies.append(stack.enter_context(subprocess.Popen(line, shell=True, cwd=tmp_path)))
+            stack.callback(copies[-1].terminate)
+            time.sleep(1)
+        wait_until(lambda: [copy.poll() for copy in copies].count(None) < 2, "two have ended")
+        assert [copy.returncode for copy in copies].count(123) == 2
+        wait_until((tmp_path / "runs").exists, "the job has run")
+    assert (tmp_path / "runs").read_text() == "ran\n"
+    assert (
+        subprocess.call(line.replace("--min-hold 30", "--min-hold 1"), shell=True, cwd=tmp_path)
+        == 0
+    )
 
-        def workers() -> list[str]:
-            found = re.findall(r"worker (\d+) works", processes.log("gunicorn").read_text())
-            return [pid for pid, _ in itertools.groupby(found)]
 
-        os.kill(int(wait_until(workers, "a worker leads")[0]), signal.SIGTERM)
-        wait_until(lambda: workers()[1:], "another worker leads")
-        assert len(workers()) == 2
-        os.kill(master, signal.SIGTERM)
-        wait_until(lambda: not is_running(master), "gunicorn has stopped")
-        assert onlooker.leader() is None
-        assert "Traceback" not in processes.log("gunicorn").read_text()
+#: The reader's step. It fails once in each process, and lasts while the file "slow" exists.
+STEP = """
+import asyncio, os, pathlib, time
+errors = [OSError("the database restarts")]
+def step(fencing_token):
+    if errors:
+        raise errors.pop()
+    os.write(2, b"begin %d %d\\n" % (os.getpid(), fencing_token))
+    while pathlib.Path(__file__).with_name("slow").exists():
+        yield 0.02
+    os.write(2, b"end %d %d\\n" % (os.getpid(), fencing_token))
+"""
+BLOCKING_STEP = f"""{STEP}
+def do_one_step(fencing_token):
+    for pause_s in step(fencing_token):
+        time.sleep(pause_s)
+"""
+ASYNC_STEP = f"""{STEP}
+async def do_one_step(fencing_token):
+    for pause_s in step(fencing_token):
+        await asyncio.sleep(pause_s)
+"""
+CLOSE_AT_SIGTERM = "import signal\nsignal.signal(signal.SIGTERM, lambda *_: election.close())\n"
+GUNICORN = "-m gunicorn -c python:app --workers=2 --bind=127.0.0.1:0 --graceful-timeout=600"
+#: The arguments of Python, the reader's own code, and the blocks of the page that follow it.
+RECIPES = {
+    "first loop": ("-m app", BLOCKING_STEP + CLOSE_AT_SIGTERM, ["host-a"]),
+    "FastAPI": (
+        "-m uvicorn app:app --workers=2 --port=0 --timeout-worker-healthcheck=600",
+        ASYNC_STEP,
+        ["async def serve", "lifespan"],
+    ),
+    "gunicorn": (
+        f"{GUNICORN} --preload wsgiref.simple_server:demo_app",
+        BLOCKING_STEP,
+        ["post_worker_init"],
+    ),
+    "UvicornWorker": (
+        f"{GUNICORN} -k uvicorn_worker.UvicornWorker starlette.applications:Starlette()",
+        BLOCKING_STEP,
+        ["post_worker_init"],
+    ),
+}
+
+
+@pytest.mark.parametrize("recipe", RECIPES)
+def test_a_recipe_survives_a_late_server_and_failed_steps_and_finishes_its_last_step(
+    recipe: str, tmp_path: Path
+) -> None:
+    arguments, own_code, blocks = RECIPES[recipe]
+    with single_etcd() as cluster, Processes() as processes:
+        cluster.crash(1)
+        endpoint = cluster.endpoints[0]
+        (tmp_path / "app.py").write_text(own_code + "".join(block(b, endpoint) for b in blocks))
+        (tmp_path / "slow").touch()
+        environment = {**os.environ, "HOME": str(tmp_path), "PYTHONPATH": str(tmp_path)}
+        service = processes.start("app", [sys.executable, *arguments.split()], env=environment)
+        log = processes.log("app").read_text
+
+        def steps() -> list[tuple[str, str, str]]:
+            return re.findall(r"(begin|end) (\d+) (\d+)\n", log())
+
+        wait_until(lambda: "UnavailableError" in log(), "the late server is logged")
+        cluster.restart(1)
+        [(_, pid, token)] = wait_until(steps, "a step begins")
+        assert "OSError: the database restarts" in log()
+        errors = log().count("Traceback")
+        with EtcdElection(endpoint, PATH) as onlooker:
+            os.kill(service, signal.SIGTERM)
+            time.sleep(1.5)
+            assert onlooker.leader().token == int(token)
+            (tmp_path / "slow").unlink()
+            wait_until(lambda: not is_running(service), "the service has stopped")
+            assert onlooker.leader() is None
+        assert steps()[1] == ("end", pid, token)
+        assert log().count("Traceback") == errors
 
 
 def test_a_cancelled_task_leaves_the_queue_whether_it_waits_or_leads(etcd: str) -> None:
@@ -265,7 +315,7 @@ def test_a_cancelled_task_leaves_the_queue_whether_it_waits_or_leads(etcd: str) 
     async def main(first: EtcdElection, second: EtcdElection) -> None:
         tokens: asyncio.Queue[int] = asyncio.Queue()
         names: dict[str, Any] = {"do_one_step": lambda fencing_token: tokens.put(fencing_token)}
-        exec(block("asyncio"), names)
+        exec(block("async def serve"), names)
         leader = asyncio.create_task(names["serve"](first))
         token = await asyncio.wait_for(tokens.get(), DEADLINE_S)
         assert first.leader() == (first.name, token)
