@@ -38,6 +38,12 @@ while True:
     print([os.getpid(), int(os.environ["ELECTIONLAB_TOKEN"]), time.monotonic()], flush=True)
     time.sleep(0.05)
 """
+#: The shell pipelines around that program. In the second, it outlives the shell in its own session.
+PIPELINES = ('yes | "$@"', 'yes | setsid -f "$@" &')
+
+
+class StepError(Exception):
+    """The service's own work has failed."""
 
 
 def _resolve(host, *arguments, real=socket.getaddrinfo, **options) -> list:
@@ -52,6 +58,7 @@ class Service:
     def __init__(self, link: socket.socket) -> None:
         self._link, self._lock = link, threading.Lock()
         self._serials = itertools.count()
+        self._pipelines = itertools.cycle(PIPELINES)
         self._for_handler: list = []
 
     def record(self, kind: str, **event: object) -> None:
@@ -78,6 +85,7 @@ class Service:
         module, name = client.split(":")
         self.name, self.data_key, self.leadership = arguments["name"], data_key, None
         self.closing = threading.Event()
+        self.failing_token = self.program = None
         self.election = getattr(importlib.import_module(module), name)(**arguments)
         self.style, self.arguments = style, arguments
         self.command: subprocess.Popen | None = None
@@ -102,6 +110,8 @@ class Service:
                             self._fork()
                         while leads():
                             leadership.lost.wait(0.1)
+            except StepError:
+                self.closing.wait(0.2)  # It pauses and goes on, as in the guide.
             except Exception as error:
                 self.record("withdrew")
                 # It was told to resign, but had just lost and was waiting again.
@@ -122,6 +132,8 @@ class Service:
             if leadership.lost.is_set():
                 return False
             believed[0] = now_s
+            if self.failing_token == token:
+                raise StepError
             return True
 
         self.record("elected", t=time.monotonic(), token=token, stale=not leads())
@@ -159,31 +171,40 @@ class Service:
         argv += [
             f"--{k.replace('_', '-')}={given[k]}" for k in ("name", "user", "ca_file") if k in given
         ]
-        argv += [f"--ttl={given['ttl_s']}", given["path"], "--", sys.executable, "-ISc", PROGRAM]
+        argv += [f"--ttl={given['ttl_s']}", given["path"], "--", "sh", "-c", next(self._pipelines)]
+        argv += ["sh", sys.executable, "-ISc", PROGRAM]
         env = {**os.environ, "ELECTIONLAB_PASSWORD": given.get("password", "")}
         with subprocess.Popen(argv, 0, stdout=subprocess.PIPE, env=env) as self.command:
             if self.closing.is_set():
                 self._stop("close")
-            output = self.command.stdout
+            output, token = self.command.stdout, None
             if line := output.readline():
                 pid, token, alive_s = json.loads(line)
+                self.program = pid, token
                 self.record("elected", t=alive_s, token=token, stale=False)
                 while select.select([output], [], [], 0.05)[0] or os.path.exists(f"/proc/{pid}"):
                     if select.select([output], [], [], 0)[0]:
                         if not (line := output.readline()):
                             break
                         alive_s = json.loads(line)[2]
+                self.program = None
                 self.record("lost", token=token, believed_s=alive_s, why="ended", runs_on=True)
             else:
                 self.record("withdrew")
-        # It has lost, found no server, or got our signal.
-        assert self.command.returncode in (124, 125, 129, -1), self.command.returncode
+        # It has lost, found no server, or got our signals. Only a job that ends itself may give 0.
+        codes = [124, 125, 128 + signal.SIGTERM, 128 + signal.SIGKILL, -signal.SIGTERM]
+        if token and self.failing_token == token:
+            codes += [0, 128 + signal.SIGUSR1]
+        assert self.command.returncode in codes, self.command.returncode
 
     def _stop(self, method: str) -> None:
         """Calls `resign` or `close` in the way of this contender's style."""
         if self.style == "command":
-            if command := self.command:
-                command.send_signal(signal.SIGHUP)
+            command = self.command
+            while command and command.poll() is None:
+                command.terminate()  # The second signal kills the program.
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    command.wait(0.15)
         elif self.style == "signals":
             self._for_handler.append((getattr(self.election, method), handled := threading.Event()))
             # Python postpones the handler of a signal that comes just before a blocking read.
@@ -223,6 +244,13 @@ class Service:
         if leader := self.election.leader():
             self.record("saw_leader", name=leader.name, token=leader.token)
 
+    def fail(self, token: int) -> None:
+        """Lets the work with this token fail: the next step raises, or the program crashes."""
+        self.failing_token = token
+        if (program := self.program) and program[1] == token:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(program[0], signal.SIGUSR1)
+
     def resign(self) -> None:
         self.record("resign")
         self._stop("resign")
@@ -261,7 +289,6 @@ def main(address: str) -> None:
         link.connect(address)
         service = Service(link)
         signal.signal(signal.SIGUSR1, service.on_signal)
-        signal.signal(signal.SIGHUP, signal.SIG_DFL)
         logging.basicConfig(handlers=[_Log(service)])
         logging.getLogger("electionlab.client").setLevel(logging.INFO)
         threading.excepthook = lambda died: service.record(

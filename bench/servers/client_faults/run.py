@@ -58,6 +58,7 @@ class Report:
     planted: dict[str, set[int]] = field(default_factory=lambda: defaultdict(set))
     unfinished: list[str] = field(default_factory=list)
     trials: int = 0
+    failed_steps: int = 0
     stalls_s: list[float] = field(default_factory=list)
 
     @property
@@ -226,6 +227,7 @@ def _add_trial(report: Report, trial: Trial) -> None:
     report.total.add(verdict)
     report.trials += 1
     for event in trial.events:
+        report.failed_steps += event["kind"] == "step_fails"
         if event["kind"] == "joined":
             report.styles.update({event["style"]: 1, "with TLS and a name": int(event["tls"])})
 
@@ -255,6 +257,7 @@ def markdown(report: Report) -> str:
         + "; ".join(f"{total.checked[promise]:,}" for promise in PROMISES),
         "- Contenders: "
         + "; ".join(f"{n:,} {style}" for style, n in sorted(report.styles.items())),
+        f"- Steps that were made to fail, besides the faults: {report.failed_steps:,}",
         f"- Handover after a clean exit (s): {_margin_cell(total, 'handover', max)}, in "
         f"{len(total.margins['handover']):,} cases",
         f"- Valid leases of leaders that a thawed server revoked: {len(total.margins['revoked'])}, "

@@ -289,12 +289,27 @@ async def foreign_rival(trial: Trial) -> None:
 # --- One contender --------------------------------------------------------------------------------
 
 
+def _fail_step(leader: Contender) -> None:
+    # The judge sees no fault here, so a failed step excuses no delay.
+    leader.trial.record("step_fails", who=leader.name)
+    leader.start("fail", token=leader.token)
+
+
+async def failing_steps(trial: Trial) -> None:
+    """Each leader's step fails in turn, as while a database restarts."""
+    async for leader, *_ in rounds(trial):
+        old = leader.key
+        _fail_step(leader)
+        await trial.until(lambda c=leader, old=old: c.key not in (None, old), "it waits again")
+
+
 async def disturb(
     trial: Trial, how: str, role: str | None = None, ttls: float | None = None
 ) -> None:
     """Disturbs the "leader", or the "waiter" whose turn comes meanwhile, for ``ttls`` TTLs.
 
-    ``how`` is "pause", "kill", "delay", or a kind of cut (see `Proxy.cut`).
+    ``how`` is "pause", "kill", "delay", or a kind of cut (see `Proxy.cut`). Without a ``role``,
+    the leader's step may fail at the same time.
     """
     choose = trial.random.choice
     name, effect = f"cut connections: {how}", "network"
@@ -316,7 +331,9 @@ async def disturb(
                 victim.proxy.delay(fault["delay_s"])
             else:
                 victim.proxy.cut(how)
-            if victim is waiter:
+            if role is None and not leader.gone and trial.random.random() < 0.4:
+                _fail_step(leader)
+            elif victim is waiter:
                 leader.start("resign")
             await asyncio.sleep(0 if how == "kill" else length_s)
             if how == "pause":
@@ -335,6 +352,7 @@ LOCAL = [
     (late_write, LONG_TTL_S),
     (foreign_rival, TTL_S),
     (no_fault, LONG_TTL_S),
+    (failing_steps, LONG_TTL_S),
     (neighbours, LONG_TTL_S),
     *((partial(compact, how=how), TTL_S) for how in ("hold", "reset")),
     *(
