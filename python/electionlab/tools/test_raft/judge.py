@@ -4,6 +4,7 @@ A program shows only its term, whether it leads, its messages and what it applie
 the rest. Where a step can be read in several ways, it takes the one that favours the program:
 
 - A node has voted for itself once it asks for votes or leads. The role "candidate" is not used.
+- A candidate that votes for a rival has given up. That is harmless unless it leads that term.
 - A reply that says yes belongs to the term of its request. A refusal promises nothing.
 - A request of an earlier term may still be sent, and is compared with the state of that term.
 - A node's log is known only within bounds, which `NodeState` describes.
@@ -53,7 +54,7 @@ _Body = dict[str, Any]
 
 
 class HarmlessError(BrokenRuleError):
-    """A second vote of a candidate that has heard from the winner of its term."""
+    """A second vote of a candidate that has not won its term, and so has not used its first."""
 
 
 def _at_line(line: int) -> str:
@@ -216,7 +217,7 @@ class Judge:
             )
             raise BrokenRuleError("term_never_decreases", description, line)
         if term != n.term:
-            n.granted, n.led = set(), None
+            n.granted, n.led, n.gave_up = set(), None, None
         n.term, n.term_line, n.is_leader = term, self._line, False
         n.vote, n.started = vote if term == promised else NOBODY, self._line
         n.sure, n.applied, n.heard = n.durable, 0, min(n.heard, term)
@@ -257,11 +258,11 @@ class Judge:
         if (n.term, n.vote) != (n.promise.term, n.promise.vote):
             n.promise = Promise(n.term, self._line, n.vote)
 
-    def _become_candidate(self, n: NodeState) -> None:
+    def _vote_for_itself(self, n: NodeState, does: str) -> None:
         if n.vote not in (NOBODY, n.name):
             line = n.vote_lines[n.term]
             description = (
-                f"runs for election in term {n.term}, but it had granted its vote of that term to "
+                f"{does} term {n.term}, but it had granted its vote of that term to "
                 f"node {n.vote} {self._name_line(line)}"
             )
             raise BrokenRuleError("one_vote_per_term", description, line)
@@ -277,7 +278,7 @@ class Judge:
             self._check_only_leader(n)
             self._count_votes(n)
             self._check_leader_completeness(n)
-            self._become_candidate(n)
+            self._vote_for_itself(n, "leads")
             n.led, n.inherited, n.matched = n.term, n.log.last, {}
             self._leader_logs[n.term], n.hidden = n.log, n.term
         n.is_leader = True
@@ -321,7 +322,9 @@ class Judge:
             self._stop_following_logs("RequestVote has no last_log_index and last_log_term")
         if body["term"] < n.term:
             return
-        self._become_candidate(n)
+        # A candidate that has given up may still repeat its request.
+        if n.gave_up != n.term:
+            self._vote_for_itself(n, "runs for election in")
         self._record_promise(n)
         # A repeated or delayed request may describe a log that has changed since.
         if self._follows_logs and last is not None and n.heard < n.term:
@@ -330,11 +333,13 @@ class Judge:
         n.heard = n.term
 
     def _judge_vote(self, n: NodeState, to: str, body: _Body) -> None:
+        winner = self._leaders.get(n.term, (NOBODY,))[0]
         # It is harmless to repeat a vote, or to vote for the winner, without comparing the logs.
-        settled = to in (n.vote, self._leaders.get(n.term, (NOBODY,))[0])
-        has_lost = n.vote == n.name and n.followed == n.term
-        if has_lost and not self._strict:
-            self.harmless, n.vote = "one_vote_per_term", NOBODY
+        settled = to in (n.vote, winner)
+        # Only the candidate counts its own vote, so it can take the vote back until it has won.
+        gives_up = n.vote == n.name and n.name not in (winner, to)
+        if gives_up and not self._strict:
+            self.harmless, n.vote, n.gave_up = "one_vote_per_term", NOBODY, n.term
         if not spec.grants_after(n.vote, to):
             first = "itself" if n.vote == n.name else f"node {n.vote}"
             line = n.vote_lines[n.term]
@@ -342,7 +347,7 @@ class Judge:
                 f"grants its vote of term {n.term} to node {to}, but it had granted it to "
                 f"{first} {self._name_line(line)}"
             )
-            error = HarmlessError if has_lost else BrokenRuleError
+            error = HarmlessError if gives_up else BrokenRuleError
             raise error("one_vote_per_term", description, line)
         if not settled:
             self._check_candidate_log(n, to, body)

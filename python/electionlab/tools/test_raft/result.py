@@ -56,7 +56,7 @@ class RaftTest:
             has not passed.
         restarts: Whether the test could restart nodes. It is False if you asked for that, and for
             a course solution that persists nothing.
-        runs: The number of completed runs of each schedule.
+        runs: The number of runs of each schedule, including those that ended early.
         missed: By schedule, why runs did not reach its situation, and how many.
         totals: The requests, elections, commits and faults of all runs.
         unchecked: The rules that could not be checked, each with the reason.

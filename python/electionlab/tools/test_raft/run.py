@@ -239,6 +239,8 @@ class _Test:
         self._has_answered = self._is_course = False
         self._adapter_gap = ""
         self._runs: dict[str, int] = {}
+        #: The runs that neither a broken rule nor a missed situation cut short.
+        self._full_runs = 0
         self._missed_situations: dict[str, Counter[str]] = {}
         self._totals: Counter[str] = Counter()
         #: The snapshots that were delivered, for each schedule that had any.
@@ -310,34 +312,37 @@ class _Test:
         if "late-snapshot" in planned and not (self._totals["snapshots"] or self.findings):
             self._notes.append("the program sent no snapshots, so none were tested")
         total = sum(self._runs.values())
-        count = counted(total, "run")
+        count = counted(self._full_runs, "run")
         subject = "no other rule" if self.findings else "no rule"
         subject += " of elections" if self.election_only else ""
         sentence = f"{subject} was broken in {count}"
         sentence += "" if self.restarts else " without restarts"
+        if not self._full_runs:
+            sentence = "no run reached its end"
+        but = f"{sentence}, {'but' if self._full_runs else 'and'}"
         gaps = [why for each in self._unchecked_rules.values() for why in each]
         if gap := next(
             (why for why in gaps if why != ONLY_ELECTS),
             "" if self.election_only else self._adapter_gap,
         ):
-            return _unknown_verdict(f"{sentence}, but some rules were not checked, because {gap}")
+            return _unknown_verdict(f"{but} some rules were not checked, because {gap}")
         if 2 * (missed := sum(map(Counter.total, self._missed_situations.values()))) > total:
-            rest = "it" if total == 1 else f"{missed:,} of them"
-            return _unknown_verdict(f"{sentence}, but {rest} missed the situation")
+            rest = f"{missed:,} of {counted(total, 'run')}"
+            return _unknown_verdict(f"{but} {rest} missed the situation")
         for name, reasons in self._missed_situations.items():
             if name in safety.DIRECTED and reasons.total() == planned[name]:
                 why = next(iter(reasons))
-                return _unknown_verdict(f"{sentence}, but {name} was not tested, because {why}")
+                return _unknown_verdict(f"{but} {name} was not tested, because {why}")
         if "late-snapshot" in planned and self._snapshots and not self._snapshots["late-snapshot"]:
             return _unknown_verdict(
-                f"{sentence}, but the program's snapshots are too rare to be tested; take one at "
+                f"{but} the program's snapshots are too rare to be tested; take one at "
                 "least every ten entries"
             )
         if (
             self.findings.keys() & {"majority_elects", "majority_commits"}
             and not (self._totals["elections" if self.election_only else "commits"])
         ):
-            return _unknown_verdict(f"{sentence}, but the program made no progress in any")
+            return _unknown_verdict(f"{but} the program made no progress in any run")
         lacks = {}
         if self.election_only != self._requested_test[0]:
             lacks["has no log"] = "--election-only", "election_only=True"
@@ -394,6 +399,7 @@ class _Test:
 
     def _count_outcome(self, name: str, outcome: Outcome) -> None:
         self._runs[name] += 1
+        self._full_runs += not (outcome.missed or _broken_rule(outcome))
         if outcome.missed:
             self._missed_situations.setdefault(name, Counter())[outcome.missed] += 1
         if outcome.warning:

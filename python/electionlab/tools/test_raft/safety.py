@@ -97,6 +97,35 @@ def _insist_on_vote(script: Script, request: Sent) -> None:
     script.deliver(request)
 
 
+def _rivals_ask_the_winner(
+    script: Script, candidates: list[int], voters: list[int], restarts: bool
+) -> None:
+    """Two rivals ask a candidate for its vote, before its majority arrives and then after it.
+
+    A candidate's vote for a rival is harmless unless it also leads the term, so it gets the chance.
+    The first of the candidates must have the newest log.
+    """
+    # Some programs give way only to a lower number, or only to a higher one.
+    low, node, high = sorted(candidates)
+    for leader, has_won in (candidates[0], False), (node, True):
+        _elect_and_commit(script, leader, [n for n in (*voters, *candidates) if n != leader])
+        votes = script.canvass(node, voters, [low, high])
+        first, second = (script.take(rival, node, ["RequestVote"])[-1] for rival in (low, high))
+        script.take()
+        if has_won:
+            script.win(node, votes)
+        script.deliver(first)
+        if restarts:
+            script.restart(node)
+        if has_won:
+            _insist_on_vote(script, second)
+        else:
+            script.deliver(second)
+            with contextlib.suppress(MissedError):
+                script.win(node, votes)
+        script.take()
+
+
 def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], None]:
     """Returns a schedule in which a winner and a loser of one term both ask a node for its vote.
 
@@ -141,6 +170,8 @@ def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], No
             # A node that lags behind refuses the winner's no-op, so the loser's log is good enough.
             _elect_and_commit(script, winner, [*voters, loser])
             contest(script, node, winner, loser, voters)
+        if runs_too:
+            _rivals_ask_the_winner(script, [winner, loser, node], voters, "restart" in events)
 
     return schedule
 

@@ -95,6 +95,7 @@ class NodeState:
         term_line: The line at which it entered its term, or restarted in it.
         vote_lines: For each term, the line at which it voted.
         granted: The peers whose votes it has received in its term.
+        gave_up: The last term in which it was a candidate and then voted for a rival, or None.
         led: The last term that it has won, or None.
         inherited: The number of entries that it had when it won that term.
         matched: The highest index that each node has acknowledged to it since then.
@@ -120,6 +121,7 @@ class NodeState:
     term_line: int = 0
     vote_lines: dict[int, int] = dataclasses.field(default_factory=dict)
     granted: set[str] = dataclasses.field(default_factory=set)
+    gave_up: int | None = None
     led: int | None = None
     inherited: int = 0
     matched: dict[str, int] = dataclasses.field(default_factory=dict)

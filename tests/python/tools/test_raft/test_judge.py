@@ -44,8 +44,8 @@ def append(term: int, after: tuple[int, int], *entries: tuple[int, Any], commit:
 class Run:
     """Nodes that say only what a solution of the course shows."""
 
-    def __init__(self, nodes: int = 3) -> None:
-        self.nodes, self.judge = nodes, Judge(nodes)
+    def __init__(self, nodes: int = 3, strict: bool = True) -> None:
+        self.nodes, self.judge = nodes, Judge(nodes, strict=strict)
         self.history: Any = None
         self.shown: dict[int, Body] = {}
         for node in range(1, nodes + 1):
@@ -333,6 +333,25 @@ def test_a_second_vote_names_the_step_of_the_first(run: Run) -> None:
     with pytest.raises(BrokenRuleError) as caught:
         run.replies(3, 2, request)
     assert (caught.value.rule, caught.value.earlier) == ("one_vote_per_term", first)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("then", ["leads", "grants"])
+def test_a_candidate_may_give_up_but_its_new_vote_binds_it(then: str, restarts: bool) -> None:
+    run = Run(5, strict=False)
+    for node in (1, 2, 3):
+        run.says(node, ask(1), term=1)
+    for voter in (4, 5):
+        run.gets(1, voter, run.replies(voter, 1, ask(1)))
+    run.replies(1, 2, ask(1))
+    vote = run.history.length
+    run.says(1, ask(1))  # A thread that retries may not know yet.
+    assert run.judge.harmless == "one_vote_per_term"
+    if restarts:
+        run.start(1, 1)
+    with pytest.raises(BrokenRuleError, match=then) as caught:
+        run.says(1, role="leader") if then == "leads" else run.replies(1, 3, ask(1))
+    assert (caught.value.rule, caught.value.earlier) == ("one_vote_per_term", vote)
 
 
 def test_a_violation_quotes_the_programs_own_text_unchanged(run: Run) -> None:

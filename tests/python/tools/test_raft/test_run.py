@@ -156,6 +156,43 @@ def test_a_run_goes_on_after_a_harmless_violation() -> None:
     assert (result.rule, result.harm) == ("one_vote_per_term", "unsafe")
 
 
+def on_rival(role: str, action: str) -> tuple[str, str]:
+    condition = f"(self.role, self.term) == ({role!r}, message.term) and sender < self.node"
+    return "        is_free = ", f"        if {condition}: {action}\n        is_free = "
+
+
+_GIVE_UP = "self.role, self.voted_for = 'follower', None"
+_OWN_VOTE_NOT_STORED = (
+    "voted_for=self.voted_for",
+    "voted_for=None if self.voted_for == self.node else self.voted_for",
+)
+
+
+@pytest.mark.parametrize(
+    ("change", "schedule", "harm"),
+    [
+        (on_rival("candidate", _GIVE_UP), "request-after-step-down", "harmless"),
+        (on_rival("candidate", _GIVE_UP), "candidate-restarts", "harmless"),
+        (on_rival("candidate", "self.voted_for = None"), "request-after-step-down", "unsafe"),
+        (on_rival("leader", _GIVE_UP), "request-after-step-down", "unsafe"),
+        (_OWN_VOTE_NOT_STORED, "candidate-restarts", "unsafe"),
+    ],
+    ids=["gives up", "gives up and restarts", "keeps counting", "has won", "own vote not stored"],
+)
+def test_a_vote_for_a_rival_is_unsafe_only_if_the_node_leads_that_term(
+    change: tuple[str, str], schedule: str, harm: str
+) -> None:
+    result = el.test_raft(changed_raft(change), schedule=schedule)
+    assert (result.rule, result.harm, result.missed) == ("one_vote_per_term", harm, {})
+
+
+def test_only_runs_that_reached_their_end_count_as_evidence() -> None:
+    result = el.test_raft(EXAMPLE, schedule="voter-restarts", runs=2)
+    assert any("no run reached its end" in note for note in result.notes)
+    missed = el.test_raft([*RAFT, "vote-kept-in-new-term"], schedule="figure-8")
+    assert missed.sentence.startswith("no run reached its end")
+
+
 def test_the_report_and_the_page_show_the_accused_nodes_prints_and_vote() -> None:
     old = "        is_free = message.term == self.term and self.voted_for"
     node = changed_raft((old, f"        print(self.node, self.voted_for)\n{old}"))
