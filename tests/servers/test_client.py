@@ -729,18 +729,21 @@ def test_a_task_needs_no_pool_and_may_be_cancelled_at_each_await(
 # --- Forks and exits ------------------------------------------------------------------------------
 
 
-def run_program(server: Server, new: Contenders, code: str) -> None:
-    """Runs code that has an ``election``. It must end quietly, and leave no key."""
+def run_program(
+    server: Server, new: Contenders, code: str, *, ttl_s: int = 60, error: str = ""
+) -> None:
+    """Runs code that has an ``election``. It must end quietly or as expected, and leave no key."""
     start = f"""
 import os, sys, threading
 from electionlab.client import *
-election = {server.kind.__name__}({server.endpoint!r}, {new.path!r}, ttl_s=60)
+election = {server.kind.__name__}({server.endpoint!r}, {new.path!r}, ttl_s={ttl_s})
 """
     command = [sys.executable, "-Wignore::DeprecationWarning", "-c", start + textwrap.dedent(code)]
     result = subprocess.run(
         command, capture_output=True, text=True, timeout=DEADLINE_S, check=False
     )
-    assert (result.returncode, result.stderr) == (0, "")
+    assert result.returncode == bool(error), result.stderr
+    assert error in result.stderr if error else result.stderr == ""
     assert server.keys(new.path) == []
 
 
@@ -800,6 +803,23 @@ def test_a_normal_exit_resigns(server: Server, new: Contenders, start: str) -> N
     atexit.register(setattr, threading.Thread, "start", refuse)
     """
     run_program(server, new, code)
+
+
+@etcd_only
+def test_a_hung_block_does_not_keep_a_crashed_process_leading(
+    server: Server, new: Contenders
+) -> None:
+    code = """
+    elected = threading.Event()
+    def serve():
+        with election.lead():
+            elected.set()
+            threading.Event().wait()
+    threading.Thread(target=serve, daemon=True).start()
+    elected.wait()
+    1 / 0
+    """
+    run_program(server, new, code, ttl_s=2, error="ZeroDivisionError")
 
 
 # --- Other writers --------------------------------------------------------------------------------
@@ -1082,17 +1102,11 @@ def lead_arguments(server: Server, new: Contenders, script: str, *options: str) 
 
 @contextlib.contextmanager
 def leading(server: Server, new: Contenders, script: str, *options: str) -> Iterator[Any]:
-    command = [
-        sys.executable,
-        "-m",
-        "electionlab.client",
-        *lead_arguments(server, new, script, *options),
-    ]
+    # A shell ignores SIGINT in the background, and nohup ignores SIGHUP.
+    command = ["env", "--default-signal", sys.executable, "-m", "electionlab.client"]
+    command += lead_arguments(server, new, script, *options)
     pipe = subprocess.PIPE
-    with (
-        ctrl_c_raises(),
-        subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process,
-    ):
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
         try:
             yield process
         finally:
@@ -1182,21 +1196,23 @@ def test_a_signal_reaches_all_processes_and_a_second_one_kills_them(
 
 @etcd_only
 @pytest.mark.parametrize(
-    ("script", "code"),
+    ("script", "number"),
     [
-        ("trap 'exit 0' TERM; echo; while :; do :; done", 0),
-        ("trap 'exit 0' TERM; sh -c 'echo; exec sleep 600' | cat", 143),
-        ("(while kill -0 $$; do sleep 0.01; done; echo; exec sleep 600) &", 143),
+        ("trap 'exit 0' TERM; sh -c 'echo; exec sleep 600' | cat", signal.SIGTERM),
+        ("(while kill -0 $$; do sleep 0.01; done; echo; exec sleep 600) &", signal.SIGTERM),
+        ("trap 'exit 0' TERM; (kill -STOP $$; echo; exec sleep 600)", signal.SIGTERM),
+        ("sh -c 'echo; exec sleep 600' | cat", signal.SIGHUP),
     ],
-    ids=["alone", "pipeline", "orphan"],
+    ids=["pipeline", "orphan", "stopped", "closed terminal"],
 )
-def test_the_exit_code_is_0_only_if_sigterm_cannot_have_cut_a_process_short(
-    server: Server, new: Contenders, script: str, code: int
+def test_a_job_that_a_signal_cuts_short_is_logged_and_never_exits_with_0(
+    server: Server, new: Contenders, script: str, number: signal.Signals
 ) -> None:
     with leading(server, new, script, "--min-hold=600") as command:
         command.stdout.readline()
-        command.terminate()
-        assert command.wait(DEADLINE_S) == code
+        command.send_signal(number)
+        assert command.wait(DEADLINE_S) == 128 + number
+        assert number.name in command.stderr.read()
 
 
 @etcd_only

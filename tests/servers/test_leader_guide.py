@@ -229,7 +229,7 @@ def test_the_crontab_line_runs_a_short_job_on_one_of_three_copies(
     )
 
 
-#: The reader's step. It fails once in each process, and lasts while the file "slow" exists.
+#: The reader's step. It fails first in each process, and lasts while the file "slow" exists.
 STEP = """
 import asyncio, os, pathlib, time
 errors = [OSError("the database restarts")]
@@ -247,6 +247,7 @@ def do_one_step(fencing_token):
         time.sleep(pause_s)
 """
 ASYNC_STEP = f"""{STEP}
+errors.append(asyncio.CancelledError())
 async def do_one_step(fencing_token):
     for pause_s in step(fencing_token):
         await asyncio.sleep(pause_s)
@@ -263,7 +264,7 @@ RECIPES = {
     ),
     "gunicorn": (
         f"{GUNICORN} --preload wsgiref.simple_server:demo_app",
-        BLOCKING_STEP,
+        BLOCKING_STEP + "errors.append(SystemExit())\n",
         ["post_worker_init"],
     ),
     "UvicornWorker": (

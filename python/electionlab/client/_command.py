@@ -240,7 +240,7 @@ class _Supervisor:
 
     def _supervise(self, job: Job, leadership: Leadership) -> int:
         """Passes signals on until the job or the leadership ends, and returns the job's code."""
-        wait, was_alone, was_killed = LongWait(), False, False
+        wait, got_sighup, was_killed = LongWait(), False, False
         while job.is_running() and job.has_watchdog and not leadership.lost:
             job.set_deadline(leadership._until_s + leadership._grace_s)
             while self._signals:
@@ -249,9 +249,14 @@ class _Supervisor:
                     job.stop(number)
                     was_killed = True
                 elif number in self._stop_signals:
-                    was_alone = [process.pid for process in job.stop(number)] == [job.pid]
+                    send_signal(job.stop(number), signal.SIGCONT)  # A stopped process cannot end.
                 else:
+                    got_sighup |= number == signal.SIGHUP
                     _forward(job, number)
+            # A program that dies of SIGHUP has not taken it for a request to reload.
+            if got_sighup and job.exit_code == 128 + signal.SIGHUP and not self._stop_signal:
+                self._stop_signal = signal.SIGHUP
+                job.stop(signal.SIGHUP)
             if was_killed:  # A process may have left its group just before the signal.
                 send_signal(job.processes(), signal.SIGKILL)
             if (self._stop_signal or job.exit_code is not None) and (waited_s := wait.due_s()):
@@ -262,7 +267,7 @@ class _Supervisor:
         if was_killed:
             return job.exit_code or 128 + signal.SIGKILL
         # A program's 0 does not tell whether the signal has cut another process short.
-        if self._stop_signal and not was_alone and not job.exit_code:
+        if self._stop_signal and not job.exit_code:
             log.warning("a signal came before the job's end, so its work may be incomplete")
             return 128 + self._stop_signal
         return job.exit_code or 0

@@ -250,6 +250,8 @@ class _Campaign:
             and self._withdrawn.is_set()
             and leadership.reason in (None, "resigned")  # `withdraw` sets its flag first.
             and now_s() < leadership._until_s
+            # After an uncaught exception, a block may wait forever for the main thread.
+            and not (_exiting.is_set() and hasattr(sys, "last_value"))
         )
 
     # --- the application's threads ----------------------------------------------------------------
@@ -542,7 +544,7 @@ class _Worker:
         self._error: Exception | None = None
         self._connected = Flag()
         self._finished = Flag()
-        # A daemon thread cannot keep a process alive, and leading, after its main thread has died.
+        # A daemon thread cannot keep a process alive, and leading, after an uncaught exception.
         self._thread = threading.Thread(target=self._run, name="electionlab election", daemon=True)
         self._thread.start()
 

@@ -12,7 +12,7 @@ import time
 
 from . import _watchdog
 from ._service import CLOCK, log, now_s
-from ._watchdog import Process
+from ._watchdog import Group, Process
 
 
 class Job:
@@ -34,6 +34,7 @@ class Job:
         self.has_ended = self.timed_out = False
         self.has_watchdog = True
         self._deadline_s = 0.0
+        self._group = Group()
         # The command inherits the job if the watchdog is killed.
         self._is_subreaper = _watchdog.become_subreaper()
         #: The children of a shell that has replaced itself by the command are not the job's.
@@ -64,6 +65,7 @@ class Job:
         """Starts the program. The watchdog kills the job at this time on the clock `now_s`."""
         self._send((program, environment, deadline_s))
         self._receive()
+        self._group = Group(self.pid)
 
     def set_deadline(self, deadline_s: float) -> None:
         """Moves the time at which the watchdog kills the job."""
@@ -73,6 +75,7 @@ class Job:
 
     def is_running(self) -> bool:
         """Updates the attributes, and returns whether a process is left."""
+        self._group.exists()
         while self.has_watchdog and not self.has_ended and self._reports.poll():
             self._receive()
         return not self.has_ended if self.has_watchdog else bool(self.processes())
@@ -80,10 +83,12 @@ class Job:
     def processes(self) -> list[Process]:
         """Returns the processes that are left."""
         if not self._is_subreaper:
-            return _watchdog.process_group(self.pid) if self.pid else []
-        if self.has_watchdog:
-            return _watchdog.descendants(self._watchdog.pid)
-        return _watchdog.descendants(os.getpid(), without=self._others)
+            found = []
+        elif self.has_watchdog:
+            found = _watchdog.descendants(self._watchdog.pid)
+        else:
+            found = _watchdog.descendants(os.getpid(), without=self._others)
+        return self._group.added_to(found)
 
     def stop(self, number: int) -> list[Process]:
         """Sends a signal to all processes, logs that, and returns them."""

@@ -26,7 +26,7 @@ _PR_SET_CHILD_SUBREAPER = 36
 
 
 class Process(NamedTuple):
-    """A running process, or a whole process group if ``pid`` is negative."""
+    """A running process."""
 
     pid: int
     group: int
@@ -62,14 +62,26 @@ def descendants(root: int, without: Container[int] = ()) -> list[Process]:
     return found
 
 
-def process_group(group: int) -> list[Process]:
-    """Returns the group if it exists. Without a subreaper, nothing more of a job can be found."""
-    try:
-        with contextlib.suppress(PermissionError):
-            os.killpg(group, 0)
-    except ProcessLookupError:
-        return []
-    return [Process(-group, group, "the process group")]
+class Group:
+    """The program's own process group, which can be signalled even if /proc does not show it."""
+
+    def __init__(self, number: int = 0) -> None:
+        self._number = number
+
+    def exists(self) -> bool:
+        """Whether it has a process. Ask often, because a stranger may get the number afterwards."""
+        try:
+            with contextlib.suppress(PermissionError):
+                os.killpg(self._number, 0)
+        except ProcessLookupError:
+            self._number = 0
+        return self._number > 0
+
+    def added_to(self, found: list[Process]) -> list[Process]:
+        """Returns these processes, and the group if it exists but none of them is in it."""
+        if self.exists() and all(process.group != self._number for process in found):
+            return [Process(self._number, self._number, "the process group"), *found]
+        return found
 
 
 def send_signal(processes: list[Process], number: int) -> None:
@@ -82,7 +94,7 @@ def send_signal(processes: list[Process], number: int) -> None:
 
 def describe(processes: list[Process]) -> str:
     """Names the processes for the log."""
-    text = ", ".join(f"{process.name} ({abs(process.pid)})" for process in processes[:10])
+    text = ", ".join(f"{process.name} ({process.pid})" for process in processes[:10])
     return f"{text} and {len(processes) - 10} more" if processes[10:] else text or "the job"
 
 
@@ -98,11 +110,12 @@ def watch(orders: Connection, reports: Connection, clock: int) -> None:
             reports.send(news)
 
     def processes() -> list[Process]:
-        return descendants(os.getpid()) if is_subreaper else process_group(child.pid)
+        return group.added_to(descendants(os.getpid()) if is_subreaper else [])
 
     def kill_when_due(deadline_s: float) -> None:
         with contextlib.suppress(EOFError):
             while (left_s := deadline_s - time.clock_gettime(clock)) > 0 or orders.poll():
+                group.exists()
                 # The waits are short, because their timer stops while the machine sleeps.
                 if orders.poll(max(0, min(left_s, 0.1))):
                     deadline_s = orders.recv()
@@ -129,6 +142,7 @@ def watch(orders: Connection, reports: Connection, clock: int) -> None:
     except OSError as error:
         return report(has_ended=True, error=error)
     report(pid=child.pid)
+    group = Group(child.pid)
     threading.Thread(target=kill_when_due, args=[deadline_s], daemon=True).start()
     with contextlib.suppress(ChildProcessError):
         while True:
@@ -136,7 +150,7 @@ def watch(orders: Connection, reports: Connection, clock: int) -> None:
             if pid == child.pid and child.returncode is None:
                 code = child.returncode = os.waitstatus_to_exitcode(status)
                 report(exit_code=code if code >= 0 else 128 - code)
-    while not is_subreaper and processes():
+    while group.exists():
         time.sleep(0.02)
     report(has_ended=True, timed_out=bool(killed))
     if killed and sys.stderr:
