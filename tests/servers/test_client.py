@@ -206,14 +206,21 @@ def system(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
+def started(request: pytest.FixtureRequest, name: str) -> Any:
+    """A server. Whichever test comes first must not see the warnings of the wait for its start."""
+    server = request.getfixturevalue(name)
+    request.getfixturevalue("records").clear()
+    return server
+
+
 @pytest.fixture
 def server(request: pytest.FixtureRequest, system: str) -> Any:
-    return request.getfixturevalue(f"plain_{system}")
+    return started(request, f"plain_{system}")
 
 
 @pytest.fixture
 def secure(request: pytest.FixtureRequest, system: str) -> Any:
-    return request.getfixturevalue(f"secure_{system}")
+    return started(request, f"secure_{system}")
 
 
 # --- The contenders -------------------------------------------------------------------------------
