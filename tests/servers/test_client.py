@@ -826,7 +826,7 @@ def test_a_hung_block_does_not_keep_a_crashed_process_leading(
     elected.wait()
     1 / 0
     """
-    run_program(server, new, code, ttl_s=2, error="ZeroDivisionError")
+    run_program(server, new, code, ttl_s=2, error="stopped leading (an uncaught exception")
 
 
 # --- Other writers --------------------------------------------------------------------------------

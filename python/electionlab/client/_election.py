@@ -250,8 +250,7 @@ class _Campaign:
             and self._withdrawn.is_set()
             and leadership.reason in (None, "resigned")  # `withdraw` sets its flag first.
             and now_s() < leadership._until_s
-            # After an uncaught exception, a block may wait forever for the main thread.
-            and not (_exiting.is_set() and hasattr(sys, "last_value"))
+            and not _is_crashing()  # The block may then wait forever for the main thread.
         )
 
     # --- the application's threads ----------------------------------------------------------------
@@ -353,7 +352,8 @@ class _Campaign:
             self.leadership._update("resigned")
             reason: str | None = self.leadership.reason
             if reason == "resigned" and self.block is not None:
-                reason = "lost while its block was still ending"
+                cause = "an uncaught exception" if _is_crashing() else "a loss"
+                reason = f"{cause} while its block was still running"
                 self.leadership._until_s = min(self.leadership._until_s, now_s())
             report = log.info if reason == "resigned" else log.warning
             report("%s: stopped leading (%s)", election._label, reason)
@@ -612,6 +612,11 @@ class _Worker:
 #: makes connections of its own.
 _workers: dict[tuple[int, Election], _Worker] = {}
 _exiting = Flag()
+
+
+def _is_crashing() -> bool:
+    """Returns whether Python is exiting after an uncaught exception."""
+    return _exiting.is_set() and hasattr(sys, "last_value")
 
 
 @atexit.register

@@ -75,7 +75,7 @@ class Job:
 
     def is_running(self) -> bool:
         """Updates the attributes, and returns whether a process is left."""
-        self._group.exists()
+        self._group.forget_if_ended()
         while self.has_watchdog and not self.has_ended and self._reports.poll():
             self._receive()
         return not self.has_ended if self.has_watchdog else bool(self.processes())

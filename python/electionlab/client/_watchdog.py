@@ -68,13 +68,17 @@ class Group:
     def __init__(self, number: int = 0) -> None:
         self._number = number
 
-    def exists(self) -> bool:
-        """Whether it has a process. Ask often, because a stranger may get the number afterwards."""
+    def forget_if_ended(self) -> None:
+        """Drops the number of an empty group. Call it often, because a stranger may get it next."""
         try:
             with contextlib.suppress(PermissionError):
                 os.killpg(self._number, 0)
         except ProcessLookupError:
             self._number = 0
+
+    def exists(self) -> bool:
+        """Returns whether the group has a process."""
+        self.forget_if_ended()
         return self._number > 0
 
     def added_to(self, found: list[Process]) -> list[Process]:
@@ -115,7 +119,7 @@ def watch(orders: Connection, reports: Connection, clock: int) -> None:
     def kill_when_due(deadline_s: float) -> None:
         with contextlib.suppress(EOFError):
             while (left_s := deadline_s - time.clock_gettime(clock)) > 0 or orders.poll():
-                group.exists()
+                group.forget_if_ended()
                 # The waits are short, because their timer stops while the machine sleeps.
                 if orders.poll(max(0, min(left_s, 0.1))):
                     deadline_s = orders.recv()
