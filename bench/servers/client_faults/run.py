@@ -44,6 +44,7 @@ class Report:
     Attributes:
         injected: The faults that hit, by kind.
         verdicts: By kind of fault. Trials that no fault hit are under "none".
+        circumstances: How many of the faults hit an election with a pipeline, or a failed step.
         lost: For each request of a life cycle, the ways in which it was lost.
         planted: For each planted bug, the promises that the judge found broken.
         unfinished: Why scenarios gave up without a broken promise.
@@ -52,6 +53,7 @@ class Report:
     server: str = ""
     injected: Counter[str] = field(default_factory=Counter)
     styles: Counter[str] = field(default_factory=Counter)
+    circumstances: Counter[str] = field(default_factory=Counter)
     verdicts: dict[str, Verdict] = field(default_factory=lambda: defaultdict(Verdict))
     total: Verdict = field(default_factory=Verdict)
     lost: dict[tuple[str, int], set[tuple[bool, str]]] = field(default_factory=dict)
@@ -217,8 +219,11 @@ def _add_trial(report: Report, trial: Trial) -> None:
         verdict.broken = [(promise, f"{text} ({path.name})") for promise, text in verdict.broken]
         if not verdict.broken:
             report.unfinished.append(f"{trial.gave_up} ({path.name})")
+    has_pipeline = any(event.get("style") == "command" for event in trial.events)
+    has_failed_step = any(event["kind"] == "step_fails" for event in trial.events)
     for fault in hits(trial.events):
         report.injected[fault["name"]] += 1
+        report.circumstances.update(pipeline=int(has_pipeline), failed_step=int(has_failed_step))
         if "request" in fault:
             label, nth, *way = fault["request"]
             report.lost[label, nth].add(tuple(way))
@@ -258,6 +263,8 @@ def markdown(report: Report) -> str:
         "- Contenders: "
         + "; ".join(f"{n:,} {style}" for style, n in sorted(report.styles.items())),
         f"- Steps that were made to fail, besides the faults: {report.failed_steps:,}",
+        f"- Faults in an election with a shell pipeline: {report.circumstances['pipeline']:,}; "
+        f"with a failed step: {report.circumstances['failed_step']:,}",
         f"- Handover after a clean exit (s): {_margin_cell(total, 'handover', max)}, in "
         f"{len(total.margins['handover']):,} cases",
         f"- Valid leases of leaders that a thawed server revoked: {len(total.margins['revoked'])}, "
