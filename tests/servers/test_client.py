@@ -28,7 +28,7 @@ import threading
 import time
 import traceback
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -1108,9 +1108,11 @@ def lead_arguments(server: Server, new: Contenders, script: str, *options: str) 
 
 
 @contextlib.contextmanager
-def leading(server: Server, new: Contenders, script: str, *options: str) -> Iterator[Any]:
+def leading(
+    server: Server, new: Contenders, script: str, *options: str, prefix: Sequence[str] = ()
+) -> Iterator[Any]:
     # A shell ignores SIGINT in the background, and nohup ignores SIGHUP.
-    command = ["env", "--default-signal", sys.executable, "-m", "electionlab.client"]
+    command = [*prefix, "env", "--default-signal", sys.executable, "-m", "electionlab.client"]
     command += lead_arguments(server, new, script, *options)
     pipe = subprocess.PIPE
     with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
@@ -1233,6 +1235,23 @@ def test_the_command_reaps_orphans_as_pid_1(server: Server, new: Contenders) -> 
     command = [*container, "sh", "-c", 'sleep 600 & sleep 600 & OTHER=$! exec "$@"', "sh"]
     command += [sys.executable, "-m", "electionlab.client", *lead_arguments(server, new, script)]
     assert subprocess.call(command, timeout=DEADLINE_S) == 0
+
+
+@etcd_only
+def test_without_proc_the_job_is_the_programs_process_group(
+    server: Server, new: Contenders
+) -> None:
+    without_proc = ["unshare", "-Urm", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"]
+    if subprocess.call([*without_proc, "true"]):
+        pytest.skip("this system allows no mount namespaces")
+    script = "(while kill -0 $$; do sleep 0.01; done; exec sh -c 'echo $$; exec sleep 600') &"
+    with leading(server, new, script, prefix=without_proc) as command:
+        orphan = int(command.stdout.readline())
+        read_until(command.stderr.fileno(), "still leading.*the process group")
+        command.terminate()
+        assert command.wait(DEADLINE_S) == 128 + signal.SIGTERM
+        assert not is_running(orphan)
+    assert server.keys(new.path) == []
 
 
 @etcd_only
