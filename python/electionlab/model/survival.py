@@ -98,7 +98,7 @@ def exceeded_by(above: Callable[[Array], Array], share: float) -> float:
     """Returns the time in ms at which the survival function ``above`` falls to ``share``."""
     low, high = 1e-7, 1e9
     for _ in range(6):
-        times = np.geomspace(low, high, 64)
+        times = np.geomspace(low, high, 64, dtype=np.float64)
         first = int(np.clip(np.count_nonzero(above(times) > share), 1, 63))
         low, high = times[first - 1], times[first]
     return round(float(high), 6)
