@@ -227,8 +227,9 @@ group_windows() {
     ELECTIONLAB_FEW_SEEDS=1 in_wine build/windows/core_tests.exe
 
     add_windows_test_packages "$folder" "$version"
+    # faulthandler needs no GIL, so it prints the stacks of a test that hangs, even in a deadlock.
     local pytest=(in_wine "$folder/Scripts/python.exe" -m pytest -q -p no:cacheprovider
-        --timeout 1200 --timeout-method thread)
+        --timeout 1200 --timeout-method thread -o faulthandler_timeout=300)
     "${pytest[@]}" "${golden_files[@]}" -m "" -k "$golden"
     "${pytest[@]}" -n "$cores" tests/python -m "not slow" -k "not ($golden)"
     # These are slow, but they need what differs most: pipes, wildcards, locks and new processes.
