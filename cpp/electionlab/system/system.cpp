@@ -19,19 +19,48 @@
 #endif
 #ifdef __MINGW32__
 #include <cxxabi.h>
+#include <pthread.h>
+#endif
+
+#ifdef __MINGW32__
+// The compiler registers the destructor of each `thread_local` object with `__cxa_thread_atexit`.
+// This definition replaces that of libstdc++, which has two faults under MinGW:
+//
+// - It may run the destructors after the objects' storage has been freed (gcc bug 80816).
+// - It calls FreeLibrary after each destructor. So a `std::thread` that ends holds the global mutex
+//   of winpthreads, and waits for the loader lock of Windows. A thread of Python that ends takes
+//   these two locks in the opposite order, and the process deadlocks.
+namespace {
+
+struct ThreadDestructor {
+    void (*destroy)(void*);
+    void* object;
+    ThreadDestructor* previous;
+};
+
+thread_local ThreadDestructor* last_destructor = nullptr;
+pthread_key_t destructors_key;
+
+// Keys are cleaned up in the order of their creation, so this one precedes that of the storage.
+[[gnu::constructor(101)]] void create_destructors_key() {
+    pthread_key_create(&destructors_key, [](void*) {
+        while (const ThreadDestructor* destructor = last_destructor) {
+            last_destructor = destructor->previous;
+            destructor->destroy(destructor->object);
+            delete destructor;
+        }
+    });
+}
+
+}  // namespace
+
+extern "C" int abi::__cxa_thread_atexit(void (*destroy)(void*), void* object, void*) noexcept {
+    last_destructor = new ThreadDestructor{destroy, object, last_destructor};
+    return pthread_setspecific(destructors_key, last_destructor);
+}
 #endif
 
 namespace electionlab::os {
-
-#ifdef __MINGW32__
-// When a thread ends, MinGW frees the storage of its `thread_local` objects and runs their
-// destructors, in the order in which the process first needed these two services. Normally that
-// frees the storage first (gcc bug 80816). Registering a destructor at load time reverses the
-// order.
-[[gnu::constructor(101)]] static void run_thread_destructors_first() {
-    abi::__cxa_thread_atexit([](void*) {}, nullptr, nullptr);
-}
-#endif
 
 unsigned usable_threads(unsigned wanted) {
     if (!has_threads) {

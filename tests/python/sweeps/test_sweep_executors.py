@@ -85,6 +85,17 @@ def test_processes_give_the_same_result() -> None:
 
 
 @pytest.mark.needs("threads")
+def test_many_small_sweeps_at_once_end_with_the_same_result() -> None:
+    """Threads of Python and of the engine end together. MinGW needs a remedy in system.cpp."""
+
+    def small_sweep(threads: int) -> str:
+        return el.sweep(el.ZkRecipe(nodes=3), trials=2, seed=4, threads=threads).digest
+
+    with ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(small_sweep, [1, 2] * 100)) == {small_sweep(1)}
+
+
+@pytest.mark.needs("threads")
 def test_threads_of_an_executor_give_the_same_result() -> None:
     with ThreadPoolExecutor(2) as pool:
         assert run(executor=pool).digest == run().digest
