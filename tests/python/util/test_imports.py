@@ -1,0 +1,34 @@
+"""The package imports its modules on first use, which may happen in several threads at once."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.needs("processes")
+
+FIRST_USE_IN_THREADS = """
+import sys, time
+from concurrent.futures import ThreadPoolExecutor
+import electionlab as el
+
+# Each import gives the other threads a turn.
+sys.addaudithook(lambda event, _: event == "import" and time.sleep(0.001))
+names = ["Cluster", "Trace", "sweep", "check", "compare", "Raft", "presets", "playground"]
+with ThreadPoolExecutor(len(names)) as pool:
+    list(pool.map(lambda name: getattr(el, name), names))
+"""
+
+
+def test_several_threads_may_be_the_first_to_use_the_package() -> None:
+    subprocess.run([sys.executable, "-c", FIRST_USE_IN_THREADS], check=True)
+
+
+@pytest.mark.parametrize("package", ["electionlab.protocols", "electionlab.debugger"])
+def test_a_package_leaves_submodules_alone_that_others_import_directly(package: str) -> None:
+    """Otherwise two threads could take the import locks in opposite orders."""
+    code = f"import sys, {package}; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", code], encoding="utf-8").split()
+    assert [name for name in loaded if name.startswith(package)] == [package]
