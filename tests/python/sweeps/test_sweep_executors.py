@@ -86,7 +86,7 @@ def test_processes_give_the_same_result() -> None:
 
 @pytest.mark.needs("threads")
 def test_many_small_sweeps_at_once_end_with_the_same_result() -> None:
-    """Threads of Python and of the engine end together. MinGW needs a remedy in system.cpp."""
+    """Without the workaround in system.cpp, threads that end together deadlock under MinGW."""
 
     def small_sweep(threads: int) -> str:
         return el.sweep(el.ZkRecipe(nodes=3), trials=2, seed=4, threads=threads).digest

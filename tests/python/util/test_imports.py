@@ -27,8 +27,8 @@ def test_several_threads_may_be_the_first_to_use_the_package() -> None:
 
 
 @pytest.mark.parametrize("package", ["electionlab.protocols", "electionlab.debugger"])
-def test_a_package_leaves_submodules_alone_that_others_import_directly(package: str) -> None:
-    """Otherwise two threads could take the import locks in opposite orders."""
+def test_importing_the_package_imports_none_of_its_submodules(package: str) -> None:
+    """Other packages import them directly, so two threads could deadlock on the import locks."""
     code = f"import sys, {package}; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], encoding="utf-8").split()
     assert [name for name in loaded if name.startswith(package)] == [package]
