@@ -1,10 +1,9 @@
 """All measurements of speed, in one run: the engine, its trials, calls from Python, growth.
 
     python bench/run.py [--rounds 5] [--only trials calls ring growth] [--library FILE]
-                        [--raftscope CHECKOUT]
 
-trials  trials of Figure 16 beside a program written by hand, etcd's raft, Rust, Python, SimPy and
-        raftscope's model (bench/sweeps.py)
+trials  trials of Figure 16 beside a program written by hand, etcd's raft, Rust and SimPy
+        (bench/sweeps.py)
 calls   calls from Python beside a minimal pybind11 call (bench/calls.py)
 ring    a whole election on a ring of a million
 growth  how cost grows with nodes, trials and threads (bench/growth.py); not run unless asked for
@@ -48,12 +47,11 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="how often each is measured: 5")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS[:-1], help="parts")
     parser.add_argument("--library", type=Path, help="libelectionlab.a, already built")
-    parser.add_argument("--raftscope", type=Path, help="a copy of its repository")
     given = parser.parse_args()
     if given.rounds < 1:
         parser.error(f"--rounds {given.rounds}: must be 1 or more")
     surroundings()
-    if "trials" in given.only and not sweeps.compare(given.rounds, 1.0, given.raftscope):
+    if "trials" in given.only and not sweeps.compare(given.rounds, 1.0):
         raise SystemExit("not the same distribution")
     if "calls" in given.only:
         calls.measure(max(given.rounds, 20), given.library)

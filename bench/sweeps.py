@@ -1,6 +1,6 @@
 """Compares the engine with other simulators on the trials of Figure 16.
 
-    python bench/sweeps.py [--rounds 5] [--seconds 1] [--raftscope CHECKOUT]
+    python bench/sweeps.py [--rounds 5] [--seconds 1]
 
 The experiment is the curve 150-300. The leader of five servers crashes, two survivors have shorter
 logs, and a trial ends when all survivors follow a new leader. A message takes 5 ms and nothing else
@@ -10,8 +10,6 @@ round, because machine speed varies. A program that cannot run here is listed wi
 Programs that run the same experiment must give the same distribution. The script fails if the
 Kolmogorov-Smirnov distance between a program's times and the engine's exceeds the critical value at
 a significance level of 0.001.
-
-raftscope is in no package registry, so give the path of a checkout.
 
     python bench/sweeps.py --large
 
@@ -105,23 +103,11 @@ def etcd() -> Command:
     return [str(made)]
 
 
-def heap_loop() -> Command:
-    """An event loop in plain Python."""
-    return [sys.executable, str(PEERS / "heap_loop.py")]
-
-
 def simpy() -> Command:
     """SimPy, with a process for each server."""
     if importlib.util.find_spec("simpy") is None:
         raise Missing("SimPy is not installed (pip install simpy)")
     return [sys.executable, str(PEERS / "simpy_election.py")]
-
-
-def mesa() -> Command:
-    """Mesa, with an agent for each server."""
-    if importlib.util.find_spec("mesa") is None:
-        raise Missing("Mesa is not installed (pip install mesa)")
-    return [sys.executable, str(PEERS / "mesa_election.py")]
 
 
 def build(command: Command, where: Path) -> None:
@@ -144,17 +130,8 @@ class Peer:
     seed_at: int = 2  #: which argument its seed is, the first being the delay
 
 
-def peers(raftscope: Path | None) -> list[Peer]:
+def peers() -> list[Peer]:
     """All peers, including those that are not installed."""
-
-    def scope() -> Command:
-        node = tool("node", "https://nodejs.org")
-        if raftscope is None:
-            raise Missing("in no package registry: give a copy of its repository, --raftscope")
-        if not (raftscope / "raft.js").exists():
-            raise Missing(f"no raft.js in {raftscope}")
-        return [node, str(PEERS / "raftscope.js"), str(raftscope)]
-
     delay = f"{DELAY_MS:g}"
     return [
         Peer(
@@ -180,19 +157,7 @@ def peers(raftscope: Path | None) -> list[Peer]:
             arguments=("5", delay),
             goal="100",
         ),
-        Peer(
-            name="Python heap loop",
-            command=heap_loop,
-            trials=20_000,
-            arguments=(delay,),
-            goal="20",
-            same=True,
-        ),
         Peer(name="SimPy", command=simpy, trials=1500, arguments=(delay,), goal="400", same=True),
-        Peer(name="Mesa", command=mesa, trials=700, arguments=(delay,), same=True),
-        Peer(
-            name="raftscope's model", command=scope, trials=1000, arguments=(delay,), goal="1,500"
-        ),
     ]
 
 
@@ -394,7 +359,6 @@ def main() -> None:
     )
     parser.add_argument("--rounds", type=int, default=5, help="how often each is measured: 5")
     parser.add_argument("--seconds", type=float, default=1.0, help="about, of each measurement: 1")
-    parser.add_argument("--raftscope", type=Path, help="a copy of its repository")
     parser.add_argument("--large", action="store_true", help="measure large studies instead")
     parser.add_argument("--needless", action="store_true", help="measure needless_elections")
     arguments = parser.parse_args()
@@ -406,15 +370,15 @@ def main() -> None:
     elif arguments.large:
         if not large_studies():
             raise SystemExit("a goal was missed")
-    elif not compare(arguments.rounds, arguments.seconds, arguments.raftscope):
+    elif not compare(arguments.rounds, arguments.seconds):
         raise SystemExit("not the same distribution")
 
 
-def compare(rounds: int, scale: float, raftscope: Path | None) -> bool:
+def compare(rounds: int, scale: float) -> bool:
     """Builds what can be built, measures, and says whether the distributions agree."""
     found: dict[Peer, Command] = {}
     missing: list[str] = []
-    for peer in peers(raftscope):
+    for peer in peers():
         try:
             found[peer] = peer.command()
         except Missing as reason:

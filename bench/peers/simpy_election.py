@@ -2,18 +2,24 @@
 
     python bench/peers/simpy_election.py [TRIALS [DELAY_MS [SEED [FILE]]]]
 
-The experiment of heap_loop.py, in SimPy's own style: a server waits for a message or its timeout,
-whichever comes first; a message is a process that waits for the delay and puts it in the mailbox.
+At time 0, all five servers have just handled a heartbeat of server 0, which crashes within 75 ms.
+Servers 3 and 4 have shorter logs. Timeouts are uniform in 150-300 ms, and a message takes DELAY_MS.
+A trial ends when all four survivors follow a new leader. FILE gets the times since the crash.
+
+A server waits for a message or its timeout, whichever comes first. A message is a process that
+waits for the delay and then puts it in the mailbox.
 """
 
 from __future__ import annotations
 
 import random
+import sys
+import time
+from array import array
 from collections.abc import Generator
 from typing import Any
 
 import simpy
-from timed_trials import run
 
 NODES = 5
 LOW, HIGH = 150.0, 300.0
@@ -128,5 +134,20 @@ def trial(draw: random.Random, delay: float) -> float:
     return float(cluster.env.run(until=cluster.over)) - crash
 
 
+def main() -> None:
+    """Runs the trials, and prints how long they took."""
+    given = sys.argv[1:]
+    count = int(given[0]) if given else 1000
+    delay = float(given[1]) if len(given) > 1 else 5.0
+    draw = random.Random(int(given[2]) if len(given) > 2 else 1)
+    start = time.perf_counter()
+    times = array("d", (trial(draw, delay) for _ in range(count)))
+    took = time.perf_counter() - start
+    print(f"elections {count} seconds {took:.9f} mean_ms {sum(times) / count:.4f}")
+    if len(given) > 3:
+        with open(given[3], "wb") as file:
+            times.tofile(file)
+
+
 if __name__ == "__main__":
-    run(trial, 1000)
+    main()
