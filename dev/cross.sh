@@ -1,16 +1,9 @@
 #!/usr/bin/env bash
-# Builds wheels for Linux, Windows and Pyodide on one Linux machine. Other scripts source this file
-# after dev/setup.sh. The tools come from apt, conda-forge and npm, and are kept in build/tools.
+# Builds wheels for Linux and Windows on one Linux machine. Other scripts source this file
+# after dev/setup.sh. The tools come from apt and conda-forge, and are kept in build/tools.
 
 tools=$root/build/tools
 wheels=$root/build/wheels
-
-# JupyterLite (see dev/constraints.txt) needs exactly this Pyodide. Pyodide itself was built
-# with emscripten 5.0.3, which conda-forge lacks; docs/internals/releasing.md says what that means.
-pyodide_version=314.0.8
-pyodide_python=3.14
-pyodide_platform=pyemscripten_2026_0_wasm32
-emscripten_version=4.0.9
 
 # conda_environment NAME PLATFORM SPEC...: installs packages of conda-forge into build/tools/NAME.
 conda_environment() {
@@ -43,24 +36,6 @@ setup_mingw() {
     command -v x86_64-w64-mingw32-g++-posix >/dev/null || apt_install g++-mingw-w64-x86-64-posix
     command -v ld.lld >/dev/null || apt_install lld
 }
-
-setup_pyodide() {
-    conda_environment emscripten linux-64 "emscripten=$emscripten_version" "python=$pyodide_python"
-    if ! grep -qs "\"version\": \"$pyodide_version\"" "$tools/node_modules/pyodide/package.json"; then
-        say "installing from npm: pyodide $pyodide_version"
-        with_emscripten npm install --silent --no-save --prefix "$tools" "pyodide@$pyodide_version"
-        python dev/cross/pyodide_headers.py "$tools/emscripten/include/python$pyodide_python" \
-            "$tools/node_modules/pyodide" "$tools/pyodide-headers"
-    fi
-}
-
-need_python_for_jupyterlite() {
-    at_least 3.11 python --version ||
-        fail "JupyterLite needs Python 3.11 or newer, but .venv has $(python --version)"
-}
-
-# The folder is on the PATH only for one command, because it also holds a python and a clang.
-with_emscripten() { PATH=$tools/emscripten/bin:$PATH "$@"; }
 
 # build_wheel TREE PYTHON_VERSION PLATFORM_TAG MODULE_SUFFIX HEADERS [OPTION...]: builds a wheel in
 # build/TREE, and writes it to build/wheels. All Python versions share one tree, so that only the
@@ -99,13 +74,6 @@ build_windows_wheel() {
         "-DPython_LIBRARY=$tools/windows-$1/libs/python${1/./}.lib" \
         "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/mingw_toolchain.cmake" \
         "wheel.force-include.$notice=electionlab/lib/LICENSE.mingw-w64"
-}
-
-build_pyodide_wheel() {
-    setup_pyodide
-    with_emscripten build_wheel pyodide "$pyodide_python" "$pyodide_platform" \
-        ".cpython-${pyodide_python/./}-wasm32-emscripten.so" "$tools/pyodide-headers" \
-        "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/pyodide_toolchain.cmake"
 }
 
 # build_cross_cpp_tests TREE: adds the C++ tests to the tree of a wheel, so that they test the same

@@ -3,14 +3,13 @@
 # page. Each file is installed into an empty environment, and runs the README's example there.
 #
 #   dev/release.sh                       everything
-#   dev/release.sh windows pyodide       only some of: source client linux windows pyodide
+#   dev/release.sh source windows        only some of: source client linux windows
 #   PYTHONS="3.12 3.13" dev/release.sh   wheels only for these Python versions
 #
 # It runs on x86-64 Linux, and needs micromamba or conda. docs/internals/releasing.md has the other
 # steps of a release.
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
-. dev/cross/pyodide.sh
 . dev/cross/windows.sh
 
 read -r -a pythons <<<"${PYTHONS:-3.10 3.11 3.12 3.13 3.14}"
@@ -60,13 +59,6 @@ release_windows() {
     done
 }
 
-release_pyodide() {
-    build_pyodide_wheel
-    install_in_pyodide "$empty" "$wheel"
-    pyodide_python "$example"
-    cp "$wheel" "$staged"
-}
-
 # pip's --find-links reads this page, and checks each file against the hash in its link.
 write_index() {
     local sum name
@@ -96,10 +88,10 @@ END
 }
 
 [ "$(uname -sm)" = "Linux x86_64" ] || fail "the wheels are built on x86-64 Linux, also in WSL"
-[ $# -gt 0 ] || set -- source client linux windows pyodide
+[ $# -gt 0 ] || set -- source client linux windows
 for name in "$@"; do
     declare -F "release_$name" >/dev/null ||
-        fail "no part '$name'; choose any of: source client linux windows pyodide"
+        fail "no part '$name'; choose any of: source client linux windows"
 done
 for version in "${pythons[@]}"; do
     [[ $version =~ ^3\.1[0-9]$ ]] || fail "PYTHONS names '$version'; use versions from 3.10 on"

@@ -380,7 +380,7 @@ setup_servers() {
 # A number that changes whenever a file does that the package is built from.
 sources_sum() {
     find CMakeLists.txt pyproject.toml LICENSE README.md cpp python notebooks/*.ipynb \
-        docs/teaching docs/guides/installation.md docs/images/{thumbnails,jupyterlite.png} \
+        docs/teaching docs/guides/installation.md docs/images/thumbnails \
         dev/constraints.txt -type f ! -name '*.pyc' -print0 |
         LC_ALL=C sort -z | xargs -0 cksum | cksum
 }

@@ -27,22 +27,20 @@
 #   bindings      some Python tests, with the bindings under the same two sanitizers (gcc)
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
 #   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
-#   pyodide       the fast Python tests in Pyodide, and JupyterLite (emscripten, node, Chromium)
-#   platforms     Linux, Wine and Pyodide replay each other's traces, and their speeds are compared
+#   platforms     Linux and Wine replay each other's traces, and their speeds are compared
 #   debian        the README's two commands on a minimal Debian 13 and testing (debootstrap, root)
 #   oldest        the same two commands with g++ 11, CMake 3.22 and Python 3.10
 #
 # With ELECTIONLAB_WERROR=ON, as in CI, the compiler's warnings are errors.
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
-. dev/cross/pyodide.sh
 . dev/cross/windows.sh
 unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
-by_name=(bindings golden windows pyodide platforms debian oldest)
+by_name=(bindings golden windows platforms debian oldest)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
 linux_only=(instructions servers sanitize "${by_name[@]}")
 
@@ -238,42 +236,15 @@ group_windows() {
     "${pytest[@]}" tests/docs/test_docs.py -k "documented_output and README"
 }
 
-group_pyodide() {
-    need_python_for_jupyterlite
-    build_pyodide_wheel
-    # First with only what a student has: the wheel, its dependencies and the widget library.
-    install_in_pyodide build/pyodide-packages "$wheel" anywidget
-    pyodide_python dev/cross/readme_example.py
-    rm -rf build/pyodide-files
-    mkdir build/pyodide-files
-    (cd build/pyodide-files && pyodide_python "$root/tests/python/util/numpy_only.py")
-
-    # All C++ tests but the two with the tags core and threads, which start threads themselves.
-    with_emscripten build_cross_cpp_tests pyodide
-    with_emscripten node build/pyodide/core_tests.js "~[core],~[threads]"
-
-    install_in_pyodide build/pyodide-packages "$wheel" --group test-portable
-    local pytest=(pyodide_python -m pytest -q -rfE -p tests.without_libraries -p no:cacheprovider)
-    "${pytest[@]}" "${golden_files[@]}" -m "" -k "$golden"
-    "${pytest[@]}" tests/python -m "not slow" -k "not ($golden)"
-
-    setup_browser
-    bash dev/site.sh -D museum_figures=double-vote
-    run_pytest -n 0 tests/jupyterlite  # one process, so that all notebooks share one kernel
-}
-
 group_platforms() {
     local folder=build/platforms step
     setup_package
     build_windows_wheel 3.13
     install_in_windows build/windows-venv 3.13 "$wheel"
-    build_pyodide_wheel
-    install_in_pyodide build/pyodide-packages "$wheel"
     rm -rf "$folder"
     for step in save check time time time time time; do
         python -m tests.platforms.exchange "$step" "$folder"
         in_wine build/windows-venv/Scripts/python.exe -m tests.platforms.exchange "$step" "$folder"
-        pyodide_python -m tests.platforms.exchange "$step" "$folder"
     done
     python -m tests.platforms.exchange speed "$folder"
 }

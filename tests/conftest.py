@@ -15,12 +15,9 @@ from electionlab._util import system
 #: What a test can ask for with ``@pytest.mark.needs(...)``: whether this system has it, and how the
 #: reason for the skip names it. Linux has everything.
 FEATURES = {
-    "threads": (system.HAS_THREADS, "threads"),
-    "processes": (system.HAS_THREADS, "a second process"),
     "posix": (system.LINUX or system.MACOS, "POSIX signals, pipes, links or permissions"),
     "names": (not system.WINDOWS, "file names that Windows forbids"),
     "linux": (system.LINUX, "Linux"),
-    "libraries": (system.HAS_LIBRARIES, "to build or load a C++ library"),
 }
 
 # Windows and macOS always have a display, on which Matplotlib would make a window for each figure.

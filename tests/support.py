@@ -34,8 +34,6 @@ def no_such_file() -> str:
 
 def peak_memory() -> int:
     """The most memory that this process has ever used, in bytes."""
-    if system.BROWSER:
-        return system.used_memory()
     if system.WINDOWS:
         import psutil
 

@@ -16,7 +16,7 @@ concurrency:
 
 jobs:
   test:
-    name: All tests
+    name: The quick tests and `full`
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -26,25 +26,19 @@ jobs:
       - run: bash .ci/run
 
   cross:
-    name: Group ${{ matrix.group }} on Ubuntu
+    name: The Windows wheel under Wine
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        group: [windows, pyodide]
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-      - run: bash dev/test.sh "$GROUP"
-        env:
-          GROUP: ${{ matrix.group }}
+      - run: bash dev/test.sh windows
       - if: ${{ !cancelled() }} # real Windows may pass a test that Wine fails
         uses: actions/upload-artifact@v6
         with:
-          name: wheel-${{ matrix.group }}
+          name: wheel-windows
           path: build/wheels/*.whl
 
   macos:
@@ -88,6 +82,6 @@ jobs:
         with:
           name: wheel-windows
           path: dist
-      - run: pip install --no-index --no-deps --find-links dist electionlab
-      - run: pip install --constraint dev/constraints.txt --group test electionlab
+      - run: pip install --constraint dev/constraints.txt --group test dist/*.whl
+        shell: bash
       - run: python -m pytest -n auto

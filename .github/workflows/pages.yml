@@ -1,6 +1,6 @@
 # Untested: this file has never run, because the project has no public address yet.
 #
-# Builds the site, with the notebooks that run in a browser, and publishes it on GitHub Pages.
+# Builds the site, and publishes it on GitHub Pages.
 # Before the first run, choose "GitHub Actions" as the source under Settings > Pages.
 name: Pages
 
@@ -25,11 +25,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      # It fetches the compiler that Pyodide itself was built with.
-      - uses: pypa/cibuildwheel@v4.3.5
-        with:
-          only: cp314-pyodide_wasm32 # the Python of pyodide_version in dev/cross.sh
-      - run: bash dev/site.sh --published wheelhouse/*.whl
+      - run: bash dev/setup.sh
+      - run: .venv/bin/pip install --constraint dev/constraints.txt --group docs
+      - run: .venv/bin/python dev/generate/site.py
       - uses: actions/upload-pages-artifact@v4
         with:
           path: build/site

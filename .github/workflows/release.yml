@@ -28,7 +28,6 @@ jobs:
           - { platform: linux, os: ubuntu-24.04-arm }
           - { platform: macos, os: macos-15 }
           - { platform: macos, os: macos-15-intel }
-          - { platform: pyodide, os: ubuntu-24.04 }
     steps:
       - uses: actions/checkout@v6
         with:

@@ -18,7 +18,6 @@ from bench.servers.harness.processes import Processes, ServerError
 from bench.servers.harness.proxy_client import ProxiedLinks
 from bench.servers.logs import LogEvent, Patterns, RoleObservation, event_in
 from bench.servers.recorder import Recorder
-from electionlab._util import system
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.traces.observed import ObservedTrace
 
@@ -86,7 +85,7 @@ class RealCluster(ABC):
         write_delay_ms: float | None = None,
     ) -> None:
         # Watching servers that already run needs only threads and sockets.
-        if endpoints is None or not system.HAS_THREADS:
+        if endpoints is None:
             discovery.require_linux()
         if endpoints is not None:
             discovery.check_endpoints(endpoints)

@@ -4,7 +4,7 @@
 #include <limits>
 #include <string_view>
 
-#if !defined(_WIN32) && !defined(__EMSCRIPTEN__)
+#ifndef _WIN32
 #include <poll.h>
 #include <unistd.h>
 #endif
@@ -30,7 +30,7 @@ struct Exchanged {
 Exchanged exchange_at_once([[maybe_unused]] int to, [[maybe_unused]] int from,
                            [[maybe_unused]] std::string line) {
     Exchanged done;
-#if !defined(_WIN32) && !defined(__EMSCRIPTEN__)
+#ifndef _WIN32
     // A wait shorter than the kernel's tick costs more, because a hardware timer is set for it.
     constexpr int soon_ms = 5;
     const py::gil_scoped_release others;
@@ -123,6 +123,8 @@ StepRecord::StepRecord(NodeId nodes, std::size_t recent, py::dict judged_fields,
       judged_fields_(std::move(judged_fields)),
       kinds_(std::move(kinds)),
       step_class_(py::module_::import("electionlab.tools.test_raft.steps").attr("Step")),
+      encode_(py::module_::import("msgspec.json").attr("encode")),
+      decode_(py::module_::import("msgspec.json").attr("decode")),
       monotonic_(py::module_::import("time").attr("monotonic")),
       max_recent_(recent),
       drop_at_(2 * recent),
@@ -140,10 +142,6 @@ std::unique_lock<std::mutex> StepRecord::locked() {
 
 py::object StepRecord::step(py::handle self, NodeId node, py::handle before, py::handle request) {
     const auto lock = locked();
-    if (!encode_) {  // a browser has no msgspec, but can make a `Program`
-        decode_ = py::module_::import("msgspec.json").attr("decode");
-        encode_ = py::module_::import("msgspec.json").attr("encode");
-    }
     const py::bytes line = call_function(encode_, request);
     const std::int64_t key = key_after(
         before.is_none() ? 0 : attribute(before, program_names().key).cast<std::int64_t>(), line);

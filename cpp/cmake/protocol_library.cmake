@@ -44,7 +44,7 @@ set_target_properties(electionlab_protocol PROPERTIES
   UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 electionlab_warnings(electionlab_protocol)
 
-if(WIN32 OR EMSCRIPTEN)  # they cannot load a library
+if(WIN32)  # it cannot load a library
   return()
 endif()
 install(TARGETS electionlab_protocol ARCHIVE DESTINATION electionlab/lib COMPONENT python)

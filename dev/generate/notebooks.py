@@ -85,7 +85,7 @@ def read(path: Path) -> NotebookNode:
 def _is_progress(output: NotebookNode) -> bool:
     """Whether the output is a progress bar, such as "4/28 [00:02<00:12"."""
     bar = re.compile(r"\[\d\d:\d\d[<,]")
-    if output.get("name") == "stderr":  # in JupyterLite, it is text that blanks erase at the end
+    if output.get("name") == "stderr":  # without ipywidgets, it is text that blanks erase later
         return all(bar.search(line) for line in output.text.splitlines() if line.strip())
     return bool(bar.search(output.get("data", {}).get("text/plain", "")))
 
@@ -193,22 +193,6 @@ def compared(cell: NotebookNode) -> list[str]:
             lines += [f"{output.output_type}: {', '.join(sorted(output.data))}"]
             lines += output.data.get("text/plain", "").splitlines()
     return [re.sub(r"(?<=Figure) size [\d.]+x[\d.]+", "", line) for line in lines]
-
-
-def compared_without_libraries(
-    committed: NotebookNode, cell: NotebookNode
-) -> tuple[list[str], list[str], str | None]:
-    """The expected and the found lines of a cell, and the missing library that stopped it, if any.
-
-    What the cell printed before it stopped must be right too. A table may be plain text.
-    """
-    needs = cell.outputs[-1].get("metadata", {}).get("needs") if cell.outputs else None
-    if needs:
-        cell = nbformat.from_dict({**cell, "outputs": cell.outputs[:-1]})
-    was, now = (
-        [line.replace("text/html, ", "") for line in compared(c)[1:]] for c in (committed, cell)
-    )
-    return was[: len(now)] if needs else was, now, needs
 
 
 def _merged(outputs: list[NotebookNode]) -> list[NotebookNode]:

@@ -2,13 +2,11 @@
 """Clicks through the debugger with every protocol, and saves a screenshot of each.
 
     dev/generate/screenshots.py [NAME...] [--nodes N] [--dark] [--width PIXELS] [--docs]
-    dev/generate/screenshots.py --jupyterlite
     dev/generate/screenshots.py --notebooks [02 05]
     dev/generate/screenshots.py --thumbnails
 
 The screenshots go to build/debugger. Each one shows a failover, after one click has crashed the
 leader and another has dropped a message. With --docs, it writes those in docs/images instead.
-With --jupyterlite, it writes docs/images/jupyterlite.png from the site that dev/site.sh has built.
 With --notebooks, it runs the widgets of the notebooks in JupyterLab, and stores a still picture of
 each in its notebook, taken at its telling moment.
 With --thumbnails, it writes docs/images/thumbnails, with one picture of each story and article.
@@ -37,7 +35,6 @@ from electionlab.debugger import Session  # noqa: E402
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook  # noqa: E402
 from tests.browser.pages import SCREENSHOTS, Watched, chromium  # noqa: E402
 from tests.browser.views import choose, command, compare, partition  # noqa: E402
-from tests.jupyterlite import lite  # noqa: E402
 
 DOCS = ROOT / "docs" / "images"
 
@@ -204,19 +201,19 @@ def write_articles(browser: Any) -> None:
             write_thumbnail(page, f"#{key} .el-lanes", name, (700, 380))
 
 
-def write_jupyterlite(browser: Any) -> None:
-    """The screenshot of docs/guides/installation.md: the tour, after a click on the leader."""
-    view = {"width": 1280, "height": 860}
-    with (
-        lite.served() as site,
-        lite.offline(browser, site, viewport=view, color_scheme="light") as watched,
-    ):
-        page = watched.page
-        open_notebook(page, lite.address_of(site, f"{lite.TOUR}.ipynb"))
-        lite.replace_the_leader(page)
-        page.mouse.move(0, 0)
-        page.locator(".jp-CodeCell").first.evaluate("cell => cell.scrollIntoView()")
-        small_png.write(page.screenshot(), DOCS / "jupyterlite.png")
+def run_in_first_cell(page: Any, source: str) -> None:
+    """Replaces the code of a notebook's first cell, and runs it. It must not raise an error."""
+    outputs = page.evaluate(
+        """async source => {
+            const notebook = jupyterapp.shell.currentWidget.content;
+            notebook.activeCellIndex = 0;
+            notebook.activeCell.model.sharedModel.setSource(source);
+            await jupyterapp.commands.execute("notebook:run-cell");
+            return notebook.widgets[0].model.toJSON().outputs;
+        }""",
+        source,
+    )
+    assert all(output["output_type"] != "error" for output in outputs), outputs
 
 
 def go_to_telling_moment(widget: Any) -> None:
@@ -267,7 +264,7 @@ def write_stills(browser: Any, prefixes: list[str]) -> None:
             if not cells or not path.name.startswith(tuple(prefixes) or ""):
                 continue
             for cell in cells:
-                lite.printed(lite.run_cell(page, 0, cell.source))
+                run_in_first_cell(page, cell.source)
                 if notebooks.has_tag(cell, "widget"):
                     widget = page.locator(".jp-OutputArea-output:has(.el-frame)").last
                     go_to_telling_moment(widget)
@@ -313,7 +310,6 @@ def main() -> int:
     parser.add_argument("--dark", action="store_true")
     parser.add_argument("--width", type=int, default=1280)
     parser.add_argument("--docs", action="store_true")
-    parser.add_argument("--jupyterlite", action="store_true")
     parser.add_argument("--notebooks", nargs="*", metavar="PREFIX", help="all if none is named")
     parser.add_argument("--thumbnails", action="store_true")
     chosen = parser.parse_args()
@@ -322,9 +318,6 @@ def main() -> int:
     with chromium() as browser:
         if chosen.notebooks is not None:
             write_stills(browser, chosen.notebooks)
-            return 0
-        if chosen.jupyterlite:
-            write_jupyterlite(browser)
             return 0
         if chosen.thumbnails:
             write_stories(browser)

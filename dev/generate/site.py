@@ -3,7 +3,7 @@
 
 A dead link, a missing image, or a page that no menu reaches ends the build with an error. Arguments
 go to Sphinx, such as -E for a build from scratch, or -D museum_figures=double-vote to save time by
-drawing only that figure of the museum. To add the notebooks that run in a browser, use dev/site.sh.
+drawing only that figure of the museum.
 """
 
 from __future__ import annotations

@@ -196,20 +196,15 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
     """Offers a notebook for download, and links the cells that need Python to where they run."""
     if not (ROOT / f"{page}.ipynb").exists():
         return
-    lite = f'<a href="../lite/lab/index.html?path={page}.ipynb">'
     download = f'<a href="../course/students/{page}.ipynb" download>'
 
     def paragraph(html: str) -> nodes.raw:
         return nodes.raw("", f"<p>{html}</p>", format="html")
 
     def invitation(purpose: str) -> nodes.raw:
-        if app.config.jupyterlite:
-            return paragraph(f"{lite}Open this notebook in your browser</a> to {purpose}.")
         return paragraph(f"{download}Download this notebook</a> to {purpose}.")
 
     note = f"{download}<strong>Download the notebook</strong></a> to run it on your computer."
-    if app.config.jupyterlite:
-        note = f"{lite}<strong>Run in your browser</strong></a> with nothing installed. {note}"
     note = f"This page shows saved outputs. {note}"
     next(tree.findall(nodes.section)).insert(1, nodes.note("", paragraph(note)))
     for cell in list(tree.findall(nodes.container)):
@@ -363,8 +358,6 @@ def setup(app: Any) -> None:
     """Called by Sphinx."""
     # The figures take most of the build's time. To draw only some: -D museum_figures=NAME,NAME
     app.add_config_value("museum_figures", el.museum.names(), "env")
-    # dev/site.sh sets this, because only then does the site have a JupyterLite to link to.
-    app.add_config_value("jupyterlite", False, "html")
     app.connect("builder-inited", add_runs)
     app.connect("builder-inited", add_kit)
     app.connect("source-read", show_run)

@@ -26,7 +26,6 @@ A module is imported when one of its names is first used.
 """
 
 import importlib.util
-import sys
 
 import lazy_loader
 
@@ -35,21 +34,7 @@ from electionlab._util.attributes import public_module
 __getattr__, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
 # Leave the submodules out of `__all__`. Otherwise `from electionlab import *` would import `plot`,
-# which fails in a browser without Matplotlib.
+# and wait for Matplotlib to load.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
 public_module(__name__)
-
-# Asking `_util.system` would load the engine, and double the time of this import.
-if sys.platform == "emscripten":  # noqa: TID251
-    from electionlab._util.optional import explain_missing_libraries
-
-    explain_missing_libraries()
-
-
-def _importable_names() -> list[str]:
-    # `help` reads every listed name, so `plot` is listed only if it can be imported.
-    return [name for name in _names if name != "plot" or importlib.util.find_spec("matplotlib")]
-
-
-__dir__ = _importable_names

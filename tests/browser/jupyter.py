@@ -99,11 +99,6 @@ def notebook(path: Path, *cells: str) -> None:
 def open_notebook(page: Page, address: str) -> None:
     """Opens a notebook, and waits until its kernel can run cells."""
     page.goto(address)
-    wait_for_kernel(page)
-
-
-def wait_for_kernel(page: Page) -> None:
-    """Waits until the kernel of the notebook that the page shows can run cells."""
     page.wait_for_function(
         """() => {
             const panel = window.jupyterapp?.shell.currentWidget;

@@ -22,11 +22,7 @@ using List = Value::List;
 
 /// Whether randomized tests try fewer seeds, because ELECTIONLAB_FEW_SEEDS is set. The quick tests
 /// and the sanitized tests set it.
-#ifdef __EMSCRIPTEN__  // it does not pass on the environment
-inline const bool few_seeds = true;
-#else
 inline const bool few_seeds = std::getenv("ELECTIONLAB_FEW_SEEDS") != nullptr;
-#endif
 /// Returns the number of seeds to try, which is `many` unless `few_seeds` is true.
 inline std::int64_t seeds(std::int64_t many) { return few_seeds ? many / 40 + 1 : many; }
 

@@ -36,38 +36,6 @@ def test_a_students_copy_alone_in_a_folder_reproduces_the_committed_outputs(
         assert stills[0] == stills[1]
 
 
-def execute_as_in_jupyterlite(book: nbformat.NotebookNode) -> list[nbformat.NotebookNode]:
-    """The cells after a run in which Matplotlib, pandas and SciPy cannot be imported."""
-    blocked = notebook_of(
-        "import sys\n"
-        "sys.modules.update(matplotlib=None, pandas=None, scipy=None)\n"
-        "from electionlab._util.optional import explain_missing_libraries\n"
-        "explain_missing_libraries()"
-    )
-    blocked.cells += book.cells
-    return notebooks.execute(blocked, allow_errors=True).cells[1:]
-
-
-@each_notebook
-def test_notebook_and_its_widgets_work_without_matplotlib_pandas_and_scipy(path: Path) -> None:
-    book = notebooks.read(path)
-    pairs = zip(book.cells, execute_as_in_jupyterlite(book), strict=True)
-    for number, (committed, cell) in enumerate(p for p in pairs if p[0].cell_type == "code"):
-        expected, found, needs = notebooks.compared_without_libraries(committed, cell)
-        assert found == expected, cell.source
-        assert not (needs and notebooks.has_tag(committed, "widget")), cell.source
-        if number == 0:  # only this import turns the tracebacks into one line
-            assert not re.search(
-                "matplotlib|pandas|scipy", cell.source.split("import electionlab")[0]
-            )
-
-
-def test_only_a_missing_optional_library_loses_its_traceback() -> None:
-    plot, typo = execute_as_in_jupyterlite(notebook_of("import matplotlib.pyplot", "import pands"))
-    assert [output.metadata for output in plot.outputs] == [{"needs": "matplotlib"}]
-    assert [output.output_type for output in typo.outputs] == ["error"]
-
-
 @each_notebook
 def test_notebook_has_the_standard_sections(path: Path) -> None:
     cells = [c.source for c in notebooks.read(path).cells if c.cell_type == "markdown"]

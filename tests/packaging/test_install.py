@@ -18,7 +18,6 @@ from packaging.requirements import Requirement
 
 import electionlab as el
 from electionlab import _core
-from electionlab._util.optional import EXTRAS
 from tests.links import dead_links
 from tests.support import ROOT
 
@@ -28,6 +27,8 @@ else:
     import tomli as tomllib
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+#: For each optional library that the package imports, the extra that installs it.
+EXTRAS = {"anywidget": "notebook", "kazoo": "real", "pyarrow": "parquet"}
 
 
 def run(code: str, *options: str, **env: str) -> Any:
@@ -161,16 +162,6 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return site
 
 
-@pytest.fixture(scope="module")
-def like_a_browser(small: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The same without Matplotlib, pandas and SciPy, which are optional in a browser."""
-    site = tmp_path_factory.mktemp("browser")
-    for top in small.iterdir():
-        if not top.name.startswith(("matplotlib", "pandas", "scipy")):
-            (site / top.name).symlink_to(top)
-    return site
-
-
 def test_an_installation_without_extras_is_small(small: Path) -> None:
     sizes = {
         top.name: sum(
@@ -185,7 +176,7 @@ def test_an_installation_without_extras_is_small(small: Path) -> None:
     assert sum(sizes.values()) <= 360e6, sizes  # SciPy has 140 MB of these
 
 
-def test_a_minimal_installation_simulates_and_names_missing_libraries(like_a_browser: Path) -> None:
+def test_a_minimal_installation_simulates_and_names_missing_libraries(small: Path) -> None:
     said = run(
         """
 import json
@@ -198,11 +189,8 @@ cluster.crash("leader")
 cluster.run_until_leader(agreed=True)
 cluster.undo(3)
 said = {"lines": len(list(cluster.trace.lines())), "trace": cluster.trace.hash}
-result = el.sweep(el.Raft(nodes=3), trials=5)
 for what, call in {
-    "matplotlib": cluster.plot,
-    "pandas": cluster.trace.to_frame,
-    "scipy": lambda: result.estimate("agreed_ms", "mean"),
+    "anywidget": cluster.debug,
     "pyarrow": lambda: el.sweeps.Sweep.read_parquet("x.parquet"),
 }.items():
     try:
@@ -212,19 +200,17 @@ for what, call in {
 print(json.dumps(said))
 """,
         "-S",
-        PYTHONPATH=str(like_a_browser),
+        PYTHONPATH=str(small),
     )
     assert said.pop("lines") > 50
     assert len(said.pop("trace")) > 8
     assert said == {
-        "matplotlib": "this needs matplotlib: pip install matplotlib",
-        "pandas": "this needs pandas: pip install pandas",
-        "scipy": "this needs scipy: pip install scipy",
-        "pyarrow": 'this needs pyarrow: pip install "electionlab[parquet]"',
+        "anywidget": "this needs anywidget: pip install anywidget",
+        "pyarrow": "this needs pyarrow: pip install pyarrow",
     }
 
 
-def test_every_module_imports_or_names_the_missing_library(like_a_browser: Path) -> None:
+def test_every_module_imports_or_names_the_missing_library(small: Path) -> None:
     errors = run(
         """
 import importlib, json, pkgutil
@@ -240,9 +226,9 @@ for info in pkgutil.walk_packages(el.__path__, "electionlab."):
 print(json.dumps(errors))
 """,
         "-S",
-        PYTHONPATH=str(like_a_browser),
+        PYTHONPATH=str(small),
     )
-    assert "electionlab.plot" in errors
+    assert "electionlab.debugger.widget" in errors
     for module, (library, message) in errors.items():
         assert f" needs {library}: pip install " in message, module
 
@@ -271,25 +257,9 @@ def test_an_installation_without_extras_runs_all_code_of_the_readme(
     assert (tmp_path / "timeouts.png").exists()
 
 
-@pytest.mark.parametrize("installation", ["small", "like_a_browser"])
-def test_help_needs_no_extra(installation: str, request: pytest.FixtureRequest) -> None:
+def test_help_needs_no_extra(small: Path) -> None:
     code = "import json, pydoc, electionlab; print(json.dumps(pydoc.render_doc(electionlab)))"
-    assert "run_until_leader" in run(
-        code, "-S", PYTHONPATH=str(request.getfixturevalue(installation))
-    )
-
-
-def test_the_extra_notebook_brings_matplotlib_pandas_and_scipy_into_a_browser() -> None:
-    def in_a_browser(requirements: list[str]) -> set[str]:
-        return {
-            each.name
-            for each in map(Requirement, requirements)
-            if not each.marker or each.marker.evaluate({"sys_platform": "emscripten"})
-        }
-
-    libraries = {"matplotlib", "pandas", "scipy"}
-    assert not libraries & in_a_browser(PROJECT["dependencies"])
-    assert libraries <= in_a_browser(PROJECT["optional-dependencies"]["notebook"])
+    assert "run_until_leader" in run(code, "-S", PYTHONPATH=str(small))
 
 
 def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
@@ -333,28 +303,15 @@ def test_sweeps_and_compare_need_no_extra(small: Path, tmp_path: Path) -> None:
         done = call(arguments)
         assert done.returncode == 0, done.stderr
     # A Parquet file does need one, and the sweep says so before it starts a journal.
-    assert "electionlab[parquet]" in call("sweep s.toml --out s.parquet").stderr
+    done = call("sweep s.toml --out s.parquet")
+    assert (done.returncode, done.stderr) == (2, "error: this needs pyarrow: pip install pyarrow\n")
     assert {path.name for path in tmp_path.iterdir()} == {"s.toml", "s.png"}
-
-
-def test_the_command_line_names_a_missing_library_in_one_line(like_a_browser: Path) -> None:
-    command = ["run", "raft", "--until", "300ms", "--plot", "picture.png"]
-    result = subprocess.run(
-        [sys.executable, "-S", "-m", "electionlab", *command],
-        capture_output=True,
-        text=True,
-        check=False,
-        env={"PYTHONPATH": str(like_a_browser)},
-    )
-    assert result.returncode == 2
-    assert result.stderr == "error: this needs matplotlib: pip install matplotlib\n"
 
 
 def test_each_extra_installs_its_libraries() -> None:
     extras = PROJECT["optional-dependencies"]
     for library, extra in EXTRAS.items():
-        requirements = extras[extra] if extra else PROJECT["dependencies"]
-        assert library in {Requirement(text).name for text in requirements}, library
+        assert library in {Requirement(text).name for text in extras[extra]}, library
 
 
 # --- threads --------------------------------------------------------------------------------------

@@ -111,7 +111,7 @@ def test_homebrew_and_chrome_are_found_on_a_mac(mac: Machine) -> None:
     assert found in (str(chrome), f"/{chrome.relative_to(mac.home)}")  # a real Mac may have one
 
 
-@pytest.mark.parametrize("group", ["instructions", "servers", "windows", "pyodide"])
+@pytest.mark.parametrize("group", ["instructions", "servers", "windows"])
 def test_a_mac_refuses_a_group_that_needs_linux(mac: Machine, group: str) -> None:
     result = mac.bash("dev/test.sh", "lint", group)
     assert result.returncode == 1

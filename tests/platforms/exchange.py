@@ -1,4 +1,4 @@
-"""Compares Linux, Windows and Pyodide. `bash dev/test.sh platforms` runs it on each of them.
+"""Compares Linux and Windows. `bash dev/test.sh platforms` runs it on each of them.
 
 python -m tests.platforms.exchange save FOLDER    writes this system's traces and results
 python -m tests.platforms.exchange check FOLDER   checks what the other systems have written
@@ -19,7 +19,7 @@ import electionlab as el
 from tests.python.protocols.golden import run_with_every_fault
 
 SEED = 30
-SYSTEMS = ("linux", "win32", "emscripten")
+SYSTEMS = ("linux", "win32")
 
 
 def sweep(trials: int, **options: object) -> el.sweeps.Sweep:
@@ -66,7 +66,7 @@ def check(folder: Path) -> None:
 
 
 def time_once(folder: Path) -> None:
-    sweep(50_000)  # a browser's compiler optimises a function only after it has run for a while
+    sweep(50_000)  # so that the imports are not timed
     trials, began = 1_000_000, time.perf_counter()
     sweep(trials)
     rate = trials / (time.perf_counter() - began)

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab._util.optional import require
 from electionlab._util.untrusted import check_printable, parse_json, read_text, shown
 
 if TYPE_CHECKING:
@@ -81,7 +80,6 @@ class Formula:
 
     def distance(self, values_ms: Floats) -> float:
         """The Kolmogorov-Smirnov distance between the values and the predicted distribution."""
-        require("scipy")
         from scipy import stats
 
         uniform = stats.uniform(self.low_ms, self.high_ms - self.low_ms)
@@ -241,7 +239,6 @@ class Calibration:
 
 
 def _distance(one: Floats, other: Floats) -> float:
-    require("scipy")
     from scipy import stats
 
     return float(stats.ks_2samp(one, other, method="asymp").statistic)

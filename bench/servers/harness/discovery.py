@@ -172,4 +172,4 @@ def require_kazoo() -> None:
         NotInstalledError: kazoo is missing.
     """
     if importlib.util.find_spec("kazoo") is None:
-        raise NotInstalledError('kazoo is not installed: pip install "electionlab[real]"')
+        raise NotInstalledError("kazoo is not installed: pip install kazoo")

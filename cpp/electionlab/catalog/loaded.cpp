@@ -116,7 +116,7 @@ void check_library_name(const std::string& path, std::string_view name) {
 std::string read_checked_library(const std::string& path) {
     if (!os::can_load_libraries) {
         invalid("path", "'" + path + "'",
-                "a C++ library cannot be loaded on Windows or in a browser, so write the protocol "
+                "a C++ library cannot be loaded on Windows, so write the protocol "
                 "or policy in Python, or use Linux, WSL or macOS");
     }
     std::string content = read_library(path);

@@ -18,7 +18,7 @@ namespace electionlab {
 /// on. If several builds of a protocol are loaded, the protocol's own name (`about().name`) refers
 /// to the one that was loaded last. Throws `InvalidArgument` if the file is cut short, contains no
 /// protocol, was compiled for another version of the engine, or uses the name of a built-in
-/// protocol, and always on Windows and in a browser.
+/// protocol, and always on Windows.
 /// If the protocol declares `About::workload`, the name of that variant follows in the result.
 std::vector<std::string> load_protocol(const std::string& path);
 

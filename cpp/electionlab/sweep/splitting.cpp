@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "electionlab/sim/watchdog.h"
 #include "electionlab/sweep/trial_runner.h"
 
 namespace electionlab {
@@ -26,7 +25,6 @@ EL_SMALL Duration next_level(const TrialRunner& runner, const std::vector<Partic
     std::vector<Duration> ends;
     Simulation ahead = particles.front().simulation;
     for (const Particle& particle : particles) {
-        Watchdog::poll();
         ahead = particle.simulation;
         (void)runner.outlasts(ahead, particle.from + limit);
         ends.push_back(ahead.now() - particle.from);
@@ -46,7 +44,6 @@ Splitting split(TrialRunner& runner, std::vector<Duration> levels, bool adds_lev
     particles.reserve(count);
     while (particles.size() < count && !cancelled &&
            found.trials < static_cast<std::int64_t>(count * max_trials_per_particle)) {
-        Watchdog::poll();  // without threads, nobody else could set `cancelled`
         const std::int64_t trial = first + found.trials++;
         if (const auto from = runner.start(static_cast<std::uint64_t>(trial), cancelled)) {
             particles.push_back({runner.simulation(), *from});
@@ -67,7 +64,6 @@ Splitting split(TrialRunner& runner, std::vector<Duration> levels, bool adds_lev
         alive.clear();
         ended.clear();
         for (std::size_t i = 0; i < count; ++i) {
-            Watchdog::poll();
             Simulation& simulation = particles[i].simulation;
             found.events -= simulation.steps();
             (runner.outlasts(simulation, particles[i].from + levels[k]) ? alive : ended)

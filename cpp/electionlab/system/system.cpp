@@ -7,7 +7,7 @@
 #include <fstream>
 #include <thread>
 
-#if !defined(_WIN32) && !defined(__EMSCRIPTEN__)
+#ifndef _WIN32
 #include <dlfcn.h>
 #include <unistd.h>
 #endif
@@ -63,9 +63,6 @@ extern "C" int abi::__cxa_thread_atexit(void (*destroy)(void*), void* object, vo
 namespace electionlab::os {
 
 unsigned usable_threads(unsigned wanted) {
-    if (!has_threads) {
-        return 1;
-    }
     return wanted != 0 ? wanted : std::max(1U, std::thread::hardware_concurrency());
 }
 
@@ -105,7 +102,7 @@ bool is_truncated_library([[maybe_unused]] std::string_view content) {
     return false;
 }
 
-#if defined(_WIN32) || defined(__EMSCRIPTEN__)
+#ifdef _WIN32
 
 void* load_copy(const std::string&, const std::string&, std::string& why) {
     why = "this system cannot load libraries";

@@ -1,4 +1,4 @@
-// Everything in the engine that differs between Linux, macOS, Windows and a browser.
+// Everything in the engine that differs between Linux, macOS and Windows.
 #pragma once
 
 #include <cstddef>
@@ -7,13 +7,6 @@
 
 namespace electionlab::os {
 
-/// Whether a thread can be started. Python in a browser has only one.
-#if defined(__EMSCRIPTEN__) && !defined(__EMSCRIPTEN_PTHREADS__)
-inline constexpr bool has_threads = false;
-#else
-inline constexpr bool has_threads = true;
-#endif
-
 /// Returns the number of threads to use if `wanted` are asked for. 0 asks for one per core.
 unsigned usable_threads(unsigned wanted);
 
@@ -21,7 +14,7 @@ unsigned usable_threads(unsigned wanted);
 void request_huge_pages(void* begin, std::size_t bytes);
 
 /// Whether `load_copy` can succeed on this system.
-#if defined(_WIN32) || defined(__EMSCRIPTEN__)
+#ifdef _WIN32
 inline constexpr bool can_load_libraries = false;
 #else
 inline constexpr bool can_load_libraries = true;

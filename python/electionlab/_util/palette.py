@@ -1,6 +1,6 @@
 """The appearance of roles, terms and messages in plots. The debugger shares that of terms.
 
-It is kept apart from the plots because a saved HTML page must not need Matplotlib.
+It is kept apart from the plots so that saving an HTML page does not wait for Matplotlib to load.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import CancelledError, Executor, Future
+from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
 from typing import Any, Generic, TypeVar
 
 from electionlab import _core
@@ -47,11 +47,8 @@ class Pool(Generic[Tag]):
                 f"executor={executor!r}: must be a concurrent.futures.Executor, a "
                 "distributed.Client, or None for threads"
             )
-        if executor is not None and not system.HAS_THREADS:
-            system.warn_of_one_core("executor", executor)
-            executor = None
         self.is_local = executor is None
-        self.shares_memory = self.is_local or system.is_thread_pool(executor)
+        self.shares_memory = self.is_local or isinstance(executor, ThreadPoolExecutor)
         self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
         self.stopping = threading.Event()
         self._is_closed = False
@@ -61,7 +58,7 @@ class Pool(Generic[Tag]):
         if self.is_local:
             self._workers = system.usable_threads(threads)
             # The threads run in parallel, because the engine releases the GIL.
-            self._executor = system.thread_pool(self._workers, "sweep")
+            self._executor = ThreadPoolExecutor(self._workers, "sweep")
         elif self.is_dask:
             self._client, self._counted_at = executor, -math.inf
             self._executor = executor.get_executor(pure=False, retries=MAX_RETRIES)

@@ -13,7 +13,6 @@ from contextlib import ExitStack, contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
-from electionlab._util import system
 from electionlab._util.validation import truth
 
 if TYPE_CHECKING:
@@ -89,8 +88,6 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
         # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
         warnings.filterwarnings("ignore", message="IProgress not found")
         from tqdm.auto import tqdm
-    if not system.HAS_THREADS:
-        tqdm.monitor_interval = 0  # or tqdm warns that it cannot start its monitor thread
     # Pass the terminal's width to tqdm, because tqdm prints nothing if the terminal does not report
     # a width. `shutil` returns a default width in that case.
     columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None

@@ -18,6 +18,7 @@ import os
 import re
 import stat
 import sys
+import time
 import unicodedata
 import zlib
 from collections.abc import Callable
@@ -135,8 +136,8 @@ def parse_json(text: bytes) -> Any:
 def check_nesting(text: bytes) -> None:
     """Raises ValueError if a JSON text is nested too deeply to be given to `json.loads`.
 
-    Catching RecursionError is not enough, because in a browser the stack overflows first, and that
-    ends the interpreter.
+    Catching RecursionError is not enough, because a small stack or a raised recursion limit lets
+    the stack overflow first, and that ends the interpreter.
     """
     if text.count(b"[") + text.count(b"{") <= MAX_DEPTH:
         return
@@ -241,7 +242,7 @@ class ReplayLimit:
     def __init__(self, size: int) -> None:
         self._max_s = REPLAY_S + size / REPLAY_BYTES_PER_S
         self._max_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
-        self._start_time_s, self._start_memory = system.thread_time(), system.used_memory()
+        self._start_time_s, self._start_memory = time.thread_time(), system.used_memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
         """Calls ``work(*args)``, and raises an error if the call exceeds the CPU or memory limit.
@@ -256,7 +257,7 @@ class ReplayLimit:
         Raises:
             UntrustedFileError: The replay has exceeded its time or memory limit.
         """
-        if system.thread_time() - self._start_time_s > self._max_s:
+        if time.thread_time() - self._start_time_s > self._max_s:
             raise UntrustedFileError(
                 f"its run takes more than {self._max_s:.0f} s, too long for a file of this size"
             )

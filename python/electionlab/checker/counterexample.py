@@ -9,8 +9,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-import numpy as np
-
 from electionlab._core import PendingEvent, step_in_words
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
@@ -150,9 +148,8 @@ class ReplayedRun:
         The first string describes the step. The others are the reasons that the node gave.
         """
         cluster, events = self._replay(len(self.steps))
-        trace = cluster.trace
-        note_rows = np.flatnonzero(trace._columns["kind"] == trace._row_kinds.index("note"))
-        note_steps = trace._columns["step"][note_rows]
+        rows = cluster.trace.to_frame()
+        notes = rows[rows["kind"] == "note"]
         descriptions: list[list[str]] = []
         begin, ticks = events[0], 0
         for step, end in zip(self.steps, events[1:], strict=True):
@@ -160,9 +157,8 @@ class ReplayedRun:
                 ticks += 1
                 descriptions.append([f"time advances to {ticks * self._tick_ms:g} ms"])
                 continue
-            rows = note_rows[(note_steps > begin) & (note_steps <= end)]
-            notes = [trace._core.text(row) for row in rows.tolist()]
-            descriptions.append([in_words(step), *notes])
+            reasons = notes["text"][notes["step"].between(begin + 1, end)]
+            descriptions.append([in_words(step), *reasons])
             begin = end
         return descriptions
 

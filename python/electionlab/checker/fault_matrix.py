@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import SearchCallback, keep_on_ctrl_c, search_progress
 from electionlab._util.text import counted
 from electionlab._util.validation import no_such
@@ -293,7 +292,6 @@ class Matrix:
             the shortest violation, or 0), states, depth, exhausted, proved, delay_ms, tick_ms (NaN
             if time is ignored) and seconds.
         """
-        require("pandas")
         import pandas as pd
 
         return pd.DataFrame(
@@ -322,7 +320,6 @@ class Matrix:
 
     def table(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per protocol and one column per kind of fault."""
-        require("pandas")
         import pandas as pd
 
         titles = {name: condition.title for name, condition in CONDITIONS.items()}
@@ -370,7 +367,6 @@ class Matrix:
             "<Matrix " + ", ".join(f"{count} {verdict}" for verdict, count in counts.items()) + ">"
         )
 
-    @or_plain_text
     def _repr_html_(self) -> str:
         return str(self.table().to_html())
 

@@ -28,8 +28,7 @@ def sliders(
 ) -> Sliders:
     """Returns a notebook widget that runs an experiment again whenever a slider moves.
 
-    It shows each node's roles over time, partitions and writes, and it can play the run. The
-    browser draws it, so it needs no Matplotlib.
+    It shows each node's roles over time, partitions and writes, and it can play the run.
 
     Args:
         experiment: Takes one keyword argument for each slider, and returns a pair: a sentence with

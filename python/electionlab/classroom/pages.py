@@ -254,8 +254,8 @@ def write_pages(folder: Path, home: str | None = None) -> None:
     students = folder / "students"
     for made in (students / "images", folder / "solutions"):
         made.mkdir(parents=True, exist_ok=True)
-    for image in ("jupyterlite", *(f"thumbnails/{name}" for name in (*STORIES, *ARTICLES))):
-        picture = DOCS / f"images/{image}.png"
+    for name in (*STORIES, *ARTICLES):
+        picture = DOCS / f"images/thumbnails/{name}.png"
         shutil.copyfile(picture, students / "images" / picture.name)
 
     election = Cluster(Raft(5), seed=7)

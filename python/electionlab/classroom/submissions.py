@@ -17,7 +17,6 @@ import numpy.typing as npt
 
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import Criterion, Grade, Task, is_count, tasks
@@ -106,7 +105,6 @@ def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
         hint and run. Text that a spreadsheet would read as a formula is prefixed with an
         apostrophe.
     """
-    require("pandas")
     import pandas as pd
 
     names = ("who", "task", "passed", "points", "missing", "same_as", "hint", "run")

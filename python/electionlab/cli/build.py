@@ -59,7 +59,7 @@ def build(
     """  # noqa: D301
     if not system.HAS_LIBRARIES:
         raise ValueError(
-            "a C++ library cannot be built on Windows or in a browser, so write the protocol or "
+            "a C++ library cannot be built on Windows, so write the protocol or "
             "policy in Python, or use Linux, WSL or macOS"
         )
     if cmake_dir:

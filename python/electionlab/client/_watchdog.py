@@ -17,10 +17,8 @@ import sys
 import threading
 import time
 from collections.abc import Container
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from multiprocessing.connection import Connection
+from multiprocessing.connection import Connection
+from typing import NamedTuple
 
 _PR_SET_CHILD_SUBREAPER = 36
 
@@ -163,10 +161,8 @@ def watch(orders: Connection, reports: Connection, clock: int) -> None:
 
 
 if __name__ == "__main__":
-    from multiprocessing import connection  # Pyodide lacks it, but shows the command's help.
-
     clock, reader, writer = map(int, sys.argv[1:])
     os.set_inheritable(reader, False)
     os.set_inheritable(writer, False)
     with contextlib.suppress(EOFError):  # The command has ended without leading.
-        watch(connection.Connection(reader), connection.Connection(writer), clock)
+        watch(Connection(reader), Connection(writer), clock)

@@ -231,7 +231,6 @@ def judge(name: str, answer: Any) -> Judgement:
 
     Raises:
         ValueError: There is no such exercise.
-        ModuleNotFoundError: The check needs a library that is not installed, such as SciPy.
     """
     exercise = find(name)
     if answer is ... or answer is None:
@@ -249,8 +248,8 @@ def check(name: str, answer: Any) -> None:
     """Checks an answer and prints the result.
 
     A wrong answer reveals another hint, and shows the run that refutes it. In a notebook, that is a
-    picture, or the debugger if the model checker found the run. Elsewhere, or without the library
-    for it, the run is printed. A typing mistake costs no hint.
+    picture, or the debugger if the model checker found the run. Elsewhere, or if the debugger
+    lacks anywidget, the run is printed. A typing mistake costs no hint.
 
     Args:
         name: The exercise, such as ``"5.2"``.
@@ -258,7 +257,6 @@ def check(name: str, answer: Any) -> None:
 
     Raises:
         ValueError: There is no such exercise. A wrong answer raises nothing.
-        ModuleNotFoundError: The check needs a library that is not installed, such as SciPy.
     """
     judgement = judge(name, answer)
     if judgement.right:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import importlib
+import importlib.util
 import itertools
 import sys
 from collections.abc import Iterable, Iterator, Sequence
@@ -11,7 +12,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from electionlab._util.optional import EXTRAS, require
 from electionlab._util.text import listed
 from electionlab.checker.counterexample import Run, in_words
 from electionlab.cluster.cluster import Cluster
@@ -167,24 +167,20 @@ def _in_notebook() -> bool:
 
 
 def _rich_output(evidence: Evidence) -> Any:
-    """Returns the debugger or a picture, or None if the library for it is not installed."""
+    """Returns a picture or the debugger, or None if the debugger lacks anywidget."""
     run = evidence.run
-    try:
-        if isinstance(run, Run):
-            captions = {
-                f"Step {place}: {sentence}": run.cluster(step).event_count
-                for place, (step, sentence) in enumerate(_step_sentences(run).items(), 1)
-            }
-            return run.debug(view="simple", bookmarks=captions)
+    if not isinstance(run, Run):
         return {"text/html": _picture_html(evidence), "text/plain": "\n".join(evidence.lines())}
-    except ModuleNotFoundError as error:
-        if error.name not in EXTRAS:
-            raise
+    if importlib.util.find_spec("anywidget") is None:
         return None
+    captions = {
+        f"Step {place}: {sentence}": run.cluster(step).event_count
+        for place, (step, sentence) in enumerate(_step_sentences(run).items(), 1)
+    }
+    return run.debug(view="simple", bookmarks=captions)
 
 
 def _picture_html(evidence: Evidence) -> str:
-    require("matplotlib")
     from electionlab import plot
     from electionlab.plot.svg_export import image_html
 

@@ -6,10 +6,6 @@ figure's main finding and is computed from the data. To replace it, call ``ax.se
 """
 
 from electionlab._util.attributes import public_module
-from electionlab._util.optional import require
-
-require("matplotlib")
-
 from electionlab.plot.cluster import plot_cluster
 from electionlab.plot.distributions import plot_ecdf
 from electionlab.plot.gif import save_gif

@@ -22,7 +22,6 @@ import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
 from electionlab._util.progress import keep_on_ctrl_c, partial_result
 from electionlab._util.text import counted
 from electionlab._util.validation import milliseconds, real_number
@@ -220,7 +219,6 @@ def detector_curve(
         ValueError: An argument is out of range; the message names it.
         KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished rows.
     """
-    require("pandas")
     import pandas as pd
 
     values = _read_detectors(detectors)
@@ -301,7 +299,6 @@ def plot_detector_curve(
     Raises:
         ValueError: ``curve`` is not such a table.
     """
-    require("matplotlib")
     from electionlab.plot.tradeoff import Mark, plot_tradeoff
 
     if "exact_mistakes_per_s" not in getattr(curve, "columns", ()):

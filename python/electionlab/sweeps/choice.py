@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
 from electionlab._util.text import aligned, compact, counted, listed, wrapped
 from electionlab.sweeps import plot_text
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
@@ -270,7 +269,6 @@ class Tradeoff:
             ax: Axes to draw on, or None for a new figure.
             size: The format of a new figure: "screen" (the default), "paper", "column" or "slide".
         """
-        require("matplotlib")
         from electionlab.plot.charts import COLOURS
         from electionlab.plot.tradeoff import Mark, plot_tradeoff
 
@@ -323,7 +321,6 @@ class Tradeoff:
         ``split_brain`` and ``verdict``. Each estimate has columns with ``_low`` and ``_high`` for
         its interval. ``failover_at_least`` and ``needless_at_most`` mark values that are bounds.
         """
-        require("pandas")
         import pandas as pd
 
         records = []

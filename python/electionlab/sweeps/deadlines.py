@@ -17,7 +17,6 @@ import numpy as np
 from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.rare_causes import chance_above, chance_of_resends, values_named
 
-#: It is a float, because it does not fit into NumPy's 32-bit integers in a browser.
 MONTH_MS = 30 * 24 * 3_600_000.0
 #: Delays are rounded up to this many steps, which cover twice the deadline.
 _STEPS = 1024

@@ -18,7 +18,6 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
 from electionlab._util.validation import milliseconds, real_number, truth, whole_number
 from electionlab.delays import Delay, DelayLike
 from electionlab.model.network import plain
@@ -48,7 +47,6 @@ def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
 
     Source: Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9.
     """
-    require("scipy")
     from scipy import stats
 
     nodes = whole_number("nodes", nodes, 2)

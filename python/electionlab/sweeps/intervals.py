@@ -10,8 +10,6 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab._util.optional import require
-
 #: The confidence level of every interval that this module computes.
 CONFIDENCE = 0.95
 
@@ -35,7 +33,6 @@ _FEW_TRIALS = 10
 @functools.cache
 def _scipy_special() -> Any:
     # scipy.special needs far less time and memory to import than scipy.stats.
-    require("scipy")
     from scipy import special
 
     return special
@@ -52,8 +49,8 @@ def _interval_ranks(size: int, level: float) -> tuple[int, int]:
     An index of -1 or ``size`` means that this end lies beyond the sample.
     """
     # The indices are quantiles of a binomial distribution. Compute that distribution by hand, from
-    # the ratios of consecutive terms, because a browser may lack SciPy. Terms far from its mean
-    # are negligible.
+    # the ratios of consecutive terms, because importing SciPy would take longer than a small sweep
+    # and its printed table. Terms far from its mean are negligible.
     reach = 10 * math.sqrt(size * level * (1 - level)) + 30
     first = max(0, int(size * level - reach))
     k = np.arange(first, min(size, int(size * level + reach)))

@@ -12,6 +12,7 @@ import math
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from concurrent import futures
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import numpy as np
@@ -232,7 +233,7 @@ def estimate_rate(
     if isinstance(idle.protocol, UserProtocol):
         threads = 1  # Python runs one handler at a time.
     flag = stop or _core.StopFlag()
-    with system.thread_pool(system.usable_threads(threads)) as pool:
+    with ThreadPoolExecutor(system.usable_threads(threads)) as pool:
 
         def parallel_map(function: Callable[..., Any], *columns: Any) -> list[Any]:
             jobs = [pool.submit(function, *row) for row in zip(*columns, strict=True)]

@@ -7,7 +7,6 @@ it need not violate an invariant.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -67,15 +66,9 @@ def notable(found: Sequence[Estimate]) -> list[float]:
 
 
 def _fisher_p(higher: Estimate, lower: Estimate) -> float:
-    """The one-sided p-value of Fisher's test. It is computed here, as a browser may lack SciPy."""
+    """The one-sided p-value of Fisher's exact test."""
+    from scipy.stats import hypergeom
+
     n, m = higher.trials, lower.trials
     a, b = round(higher.value * n), round(lower.value * m)
-    first = _log_choose(n, a) + _log_choose(m, b) - _log_choose(n + m, a + b)
-    # Each further term of the hypergeometric tail moves one hit from `lower` to `higher`.
-    moved = np.arange(min(n - a, b), dtype=np.float64)
-    ratios = (n - a - moved) * (b - moved) / ((a + moved + 1) * (m - b + moved + 1))
-    return math.exp(first) * (1 + float(np.cumprod(ratios).sum()))
-
-
-def _log_choose(n: int, k: int) -> float:
-    return math.lgamma(n + 1) - math.lgamma(k + 1) - math.lgamma(n - k + 1)
+    return float(hypergeom.sf(a - 1, n + m, a + b, n))

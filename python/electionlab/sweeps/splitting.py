@@ -412,15 +412,6 @@ def _splitter(
     def run(
         levels_ms: list[float], numbers: range, on_progress: Callable[[int], object]
     ) -> list[_Repetition]:
-        if not system.HAS_THREADS:
-            # No other thread can report progress or notice Ctrl-C, so the engine calls back.
-            done: list[_Repetition] = []
-            _core.run_watched(
-                lambda: done.extend(repeat(levels_ms, number) for number in numbers),
-                lambda: on_progress(len(done)),
-            )
-            on_progress(len(done))
-            return done
         running = [pool.submit(repeat, levels_ms, number) for number in numbers]
         for finished, future in enumerate(running):
             while not futures.wait([future], POLL_S).done:
@@ -429,7 +420,7 @@ def _splitter(
         on_progress(len(running))
         return [future.result() for future in running]
 
-    pool = system.thread_pool(threads)
+    pool = futures.ThreadPoolExecutor(threads)
     try:
         yield run
     finally:

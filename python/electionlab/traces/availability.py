@@ -29,14 +29,6 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
 
     See `electionlab.Trace.acknowledged` for the details.
     """
-    spans = _acknowledged_spans(trace, within_ms)
-    lines = [(begin, until, trace.labels[n - 1], term) for begin, until, n, term in spans]
-    types = {"from_ms": "float64", "to_ms": "float64", "node": tables.NODE, "epoch": "int64"}
-    return tables.table(trace, lines, types)
-
-
-def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, float, int, int]]:
-    """Returns these periods in order, as (from_ms, to_ms, the leader's number, term)."""
     if trace._declared("family") != "raft" or set(_HEARTBEAT_REPLIES) - set(trace.message_kinds):
         raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft' or use its messages")
     within_ms = real_number("within_ms", within_ms, above=0, unit="milliseconds")
@@ -117,7 +109,9 @@ def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, flo
             open_span[node] = (begin, until)
     for node in sorted(open_span):
         close(node, end)
-    return sorted(spans)
+    lines = [(begin, until, trace.labels[n - 1], term) for begin, until, n, term in sorted(spans)]
+    types = {"from_ms": "float64", "to_ms": "float64", "node": tables.NODE, "epoch": "int64"}
+    return tables.table(trace, lines, types)
 
 
 def acknowledged_share(trace: Trace, *, within_ms: float) -> float:
@@ -126,7 +120,8 @@ def acknowledged_share(trace: Trace, *, within_ms: float) -> float:
     See `electionlab.Trace.acknowledged_share` for the details.
     """
     total, reached = 0.0, 0.0
-    for begin, end, _, _ in _acknowledged_spans(trace, within_ms):
+    spans = acknowledged(trace, within_ms=within_ms)
+    for begin, end in zip(spans["from_ms"], spans["to_ms"], strict=True):
         total += max(end - max(begin, reached), 0.0)
         reached = max(reached, end)
     return total / trace.end_ms if trace.end_ms > 0 else float("nan")

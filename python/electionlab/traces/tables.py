@@ -14,7 +14,6 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
-from electionlab._util.optional import require
 from electionlab._util.validation import no_such
 from electionlab.traces import timeline
 from electionlab.traces import votes as voting
@@ -40,7 +39,6 @@ def table(trace: Trace, rows: Sequence[Sequence[Any]], types: Mapping[str, str])
 def _columns(
     trace: Trace, rows: Sequence[Sequence[Any]], types: Mapping[str, str]
 ) -> dict[str, pd.Series[Any]]:
-    require("pandas")
     import pandas as pd
 
     columns = {}
@@ -74,7 +72,6 @@ def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:
 
     A number that packs a round and a node, as Paxos's ballot does, is shown there as text.
     """
-    require("pandas")
     import pandas as pd
 
     named = {trace.epoch_word if name == "epoch" else name: each for name, each in columns.items()}
@@ -104,7 +101,6 @@ def _type_of(values: Iterable[Any]) -> str:
 
 def rows(trace: Trace) -> pd.DataFrame:
     """Returns one line for each row of a trace; see `electionlab.Trace.to_frame`."""
-    require("pandas")
     import pandas as pd
 
     c, row_kinds = trace._columns, trace._row_kinds
@@ -162,7 +158,6 @@ _MESSAGE_COLUMNS = {
 
 def messages(trace: Trace, kind: str | None) -> pd.DataFrame:
     """Returns one line for each message; see `electionlab.Trace.messages`."""
-    require("pandas")
     import pandas as pd
 
     if kind is not None and kind not in trace.message_kinds:

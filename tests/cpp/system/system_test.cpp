@@ -11,8 +11,8 @@ namespace system_test {
 
 using namespace electionlab;
 
-TEST_CASE("system: the number of threads is as asked, unless there are none", "[core][system]") {
-    CHECK(os::usable_threads(3) == (os::has_threads ? 3 : 1));
+TEST_CASE("system: the number of threads is as asked", "[core][system]") {
+    CHECK(os::usable_threads(3) == 3);
     CHECK(os::usable_threads(0) >= 1);
 }
 

@@ -163,7 +163,6 @@ def test_a_predicate_cannot_read_the_messages() -> None:
         el.check(el.Raft(3), [lambda state: not state.messages], bounds=ONE_TERM, reduction="full")
 
 
-@pytest.mark.needs("processes")
 def test_the_command_line_offers_reduction() -> None:
     words = "-m electionlab check raft --elections 1 --copies 1 --reduction full --json"
     printed = json.loads(subprocess.check_output([sys.executable, *words.split()]))

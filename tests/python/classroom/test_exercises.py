@@ -15,7 +15,6 @@ import pytest
 
 import electionlab as el
 from electionlab import exercises
-from electionlab._util.optional import require
 from electionlab.exercises import forms
 from tests.support import ROOT
 
@@ -239,8 +238,7 @@ def test_logs_that_cannot_occur_are_no_answer(logs: list[list[int]]) -> None:
 def notebook(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     """Pretends that a Jupyter kernel runs the test, and collects what is displayed."""
     shown: list[object] = []
-    ipython = pytest.importorskip("IPython")
-    monkeypatch.setattr(ipython, "get_ipython", lambda: SimpleNamespace(kernel=None))
+    monkeypatch.setattr("IPython.get_ipython", lambda: SimpleNamespace(kernel=None))
     monkeypatch.setattr("IPython.display.display", lambda thing, **_: shown.append(thing))
     return shown
 
@@ -255,12 +253,12 @@ def test_a_notebook_gets_a_picture_or_the_debugger(notebook: list[Any]) -> None:
 
 
 @pytest.mark.slow
-def test_a_notebook_without_matplotlib_gets_the_run_as_text(
+def test_a_notebook_without_anywidget_gets_the_run_as_text(
     notebook: list[Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setitem(sys.modules, "matplotlib", None)
-    exercises.check("2.2", [5])
-    assert "VoteRequest" in capsys.readouterr().out
+    monkeypatch.setitem(sys.modules, "anywidget", None)
+    exercises.check("2.1", REFUTED["2.1"])
+    assert "node 1" in capsys.readouterr().out
     assert not notebook
 
 
@@ -284,14 +282,6 @@ def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) 
     numbers = [int(line.split()[1]) for line in lines if line.startswith("hint")]
     assert numbers == [*range(1, last + 1)]
     assert lines[-1].endswith("docs/teaching/solutions/08.md")
-
-
-def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "scipy", None)
-    experiment = "electionlab.exercises.exercises_01.run_election"
-    monkeypatch.setattr(experiment, lambda *_, **__: require("scipy"))
-    with pytest.raises(ModuleNotFoundError, match="this needs scipy"):
-        el.exercises.check("1.2", 31)
 
 
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(

@@ -396,7 +396,6 @@ def program(*arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.needs("processes")
 def test_module_runs_and_says_its_version() -> None:
     done = program("--version")
     assert (done.returncode, done.stdout) == (0, f"electionlab {el.__version__}\n")
@@ -405,7 +404,6 @@ def test_module_runs_and_says_its_version() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_failures_exit_with_1_or_2_and_print_no_traceback() -> None:
     done = program("run", "raft", "-n", "2", "--crash", "leader@500ms", "-q")
     assert (done.returncode, done.stderr) == (1, "")
@@ -416,7 +414,6 @@ def test_failures_exit_with_1_or_2_and_print_no_traceback() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_a_closed_pipe_is_no_error() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "ring", "-n", "9", "--until", "5s", "--all"],
@@ -478,7 +475,6 @@ def test_a_closed_pipe_does_not_turn_a_failure_into_a_pass() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "raft", "--loss", "1", "--plot", "p.png"],
@@ -494,7 +490,6 @@ def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_the_plot_and_the_trace_cannot_be_saved_to_the_same_file() -> None:
     result = subprocess.run(
         [sys.executable, "-m", "electionlab", "run", "raft", "--plot", "a.png", "--trace", "a.png"],
@@ -535,7 +530,6 @@ regions = {{ "{a}" = "east", "{b}" = "east", "{c}" = "west" }}
     call("sweep", "regions.toml", "--out", "regions.parquet", "--threads", "1")
 
 
-@pytest.mark.needs("processes")
 def test_the_main_help_imports_no_command() -> None:
     code = (
         "import sys; from electionlab.cli import app\n"

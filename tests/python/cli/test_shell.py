@@ -16,7 +16,7 @@ from tests.python.cli.helpers import call, refused
 from tests.python.cli.helpers import in_a_folder as in_a_folder
 from tests.waiting import DEADLINE_S, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("processes")]
+pytestmark = pytest.mark.slow
 
 PROGRAM = [sys.executable, "-m", "electionlab"]
 

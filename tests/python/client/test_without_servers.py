@@ -23,8 +23,6 @@ from electionlab.client import ClosedError, Election, EtcdElection, ZooKeeperEle
 from electionlab.client._waiting import in_signal_handler
 from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
 
-pytestmark = pytest.mark.needs("threads")
-
 
 @pytest.fixture(params=[EtcdElection, ZooKeeperElection])
 def kind(request: pytest.FixtureRequest) -> Any:

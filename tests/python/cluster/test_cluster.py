@@ -20,7 +20,6 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab._util.optional import require
 from tests.support import ENGINE, messages_in_flight, settled, whole_state
 from tests.waiting import DEADLINE_S, ctrl_c_after, ctrl_c_raises, read_until, wait_until
 
@@ -314,7 +313,6 @@ def test_metrics_and_reports_are_tables() -> None:
     assert "<table>" in after._repr_html_()
     assert after["seed"] == cluster.fault_report["seed"] == cluster.seed == 7
     assert "leader_changes" in after._repr_html_()
-    require("matplotlib")
     assert f"<td>{cluster.leader}</td>" in cluster._repr_html_()
 
 
@@ -553,7 +551,6 @@ def test_a_run_call_that_executes_no_event_keeps_the_redo_history() -> None:
 # --- threads and signals --------------------------------------------------------------------------
 
 
-@pytest.mark.needs("threads")
 def test_two_clusters_run_in_two_threads() -> None:
     def work(seed: int, out: dict[int, str]) -> None:
         cluster = el.Cluster(el.Raft(5), seed=seed)
@@ -572,7 +569,6 @@ def test_two_clusters_run_in_two_threads() -> None:
     assert together == alone
 
 
-@pytest.mark.needs("threads")
 @pytest.mark.parametrize("protocol", [el.Ring, el.ZkLock, el.ZkRecipe])
 def test_a_cluster_outlives_the_threads_that_ran_it(protocol: Any) -> None:
     """These protocols keep memory per thread, which MinGW may free before it is cleaned up."""
@@ -585,7 +581,6 @@ def test_a_cluster_outlives_the_threads_that_ran_it(protocol: Any) -> None:
     assert whole_state(passed_on) == whole_state(alone)
 
 
-@pytest.mark.needs("threads")
 def test_a_second_thread_cannot_run_a_cluster_during_a_callback() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
 
@@ -603,7 +598,6 @@ def test_a_second_thread_cannot_run_a_cluster_during_a_callback() -> None:
     assert cluster.event_count == 3
 
 
-@pytest.mark.needs("threads")
 def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, record=False)
     calls = (lambda: cluster.pending, lambda: cluster.node(1), cluster.fork, cluster.step)
@@ -639,7 +633,6 @@ def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:
     ],
     ids=["recorded", "unrecorded", "large"],
 )
-@pytest.mark.needs("threads")
 def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
     cluster = make()
     with ctrl_c_after(cpu_s=0.25), pytest.raises(KeyboardInterrupt):

@@ -57,7 +57,6 @@ def test_text_survives_undo_fork_and_pickle(protocol: Any) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_another_process_reads_the_same_texts_from_a_saved_trace(tmp_path: Path) -> None:
     cluster = with_values(el.RaftLog)
     cluster.trace.save(tmp_path / "run.jsonl")

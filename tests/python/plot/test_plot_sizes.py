@@ -19,8 +19,6 @@ import electionlab as el
 from electionlab import plot
 from electionlab.plot import sizes
 
-pytest.importorskip("matplotlib", reason="needs matplotlib")
-
 #: The places that define plots: the plot package, and the modules of the plotted results.
 MODULES = [
     importlib.import_module(info.name)

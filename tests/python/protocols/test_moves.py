@@ -7,6 +7,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import matplotlib.pyplot as plt
 import numpy as np
 import pytest
 
@@ -199,7 +200,6 @@ def test_a_leader_that_is_cut_off_or_paused_causes_the_known_split_brain(
 
 @pytest.mark.slow
 def test_the_plot_of_a_crash_states_the_outcome(row: Row, monkeypatch: pytest.MonkeyPatch) -> None:
-    plt = pytest.importorskip("matplotlib.pyplot")
     # The command calls `Trace.plot`, so one figure tests both. Rendering it would take much longer.
     drawn: list[Any] = []
     monkeypatch.setattr("electionlab.plot.saving.save", lambda ax, _: drawn.append(ax))

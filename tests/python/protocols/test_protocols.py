@@ -178,7 +178,6 @@ def test_every_golden_file_belongs_to_a_protocol() -> None:
     assert {file.stem for file in GOLDEN.iterdir()} == set(el.protocols.PROTOCOLS)
 
 
-@pytest.mark.needs("processes")
 def test_a_run_is_the_same_in_another_process_thread_or_fork_and_unrecorded(tmp_path: Path) -> None:
     def run(cluster: el.Cluster) -> el.Cluster:
         cluster.run_until_leader()

@@ -440,7 +440,6 @@ def test_the_code_of_a_policy_is_in_the_id_of_a_point_but_not_in_its_seed() -> N
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_a_sweep_of_policies_is_the_same_in_other_processes_and_on_dask() -> None:
     from distributed import Client
 

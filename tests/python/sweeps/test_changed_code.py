@@ -100,7 +100,6 @@ def test_the_hash_follows_an_import_inside_a_function(monkeypatch: pytest.Monkey
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_the_hash_is_the_same_in_every_process() -> None:
     script = (
         f"from {__name__} import *\n"

@@ -12,7 +12,6 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab._util.optional import require
 from electionlab.sweeps import Precision, Sweep, above, intervals
 from electionlab.sweeps.estimates import estimate
 from electionlab.types import UsageWarning
@@ -166,7 +165,6 @@ def test_a_value_that_does_not_apply_is_not_censoring() -> None:
 def test_tables_show_censoring_and_warn_once() -> None:
     censored = int(cut().column("censored").sum())
     assert f"{censored} censored" in repr(cut())
-    require("pandas")
     assert "&gt; 1,000" in cut()._repr_html_()
     for table, flag in (
         (lambda: cut().estimates("agreed_ms"), "at_least"),

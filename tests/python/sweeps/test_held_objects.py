@@ -30,7 +30,6 @@ def test_a_protocol_may_hold_a_logger_a_graph_a_lock_or_a_file(tmp_path: Path) -
             assert list(el.sweep(Holder(3, held), trials=2).column("agreed_ms")) == [0, 0]
 
 
-@pytest.mark.needs("processes")
 def test_an_attribute_that_cannot_reach_another_process_is_named() -> None:
     pool = ProcessPoolExecutor(1, get_context("spawn"))
     with pool, pytest.raises(ValueError, match=r"Holder\.held=.*Leave out executor"):

@@ -55,14 +55,12 @@ class ReversingExecutor(Executor):
         return future
 
 
-@pytest.mark.needs("threads")
 def test_any_order_of_chunks_gives_the_same_result() -> None:
     late = ReversingExecutor(fails=False)
     late._max_workers = 2  # type: ignore[attr-defined]
     assert run(executor=late, trials=64).digest == run(trials=64).digest
 
 
-@pytest.mark.needs("threads")
 def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path) -> None:
     path = tmp_path / "run.journal"
     run(save=path, trials=20)
@@ -74,7 +72,6 @@ def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_processes_give_the_same_result() -> None:
     context = multiprocessing.get_context("spawn")
     custom = el.experiments.custom(count_events, until_ms=300)
@@ -84,7 +81,6 @@ def test_processes_give_the_same_result() -> None:
     assert far.digest == run(experiment=custom, trials=5).digest
 
 
-@pytest.mark.needs("threads")
 def test_many_small_sweeps_at_once_end_with_the_same_result() -> None:
     """Without the workaround in system.cpp, threads that end together deadlock under MinGW."""
 
@@ -95,14 +91,12 @@ def test_many_small_sweeps_at_once_end_with_the_same_result() -> None:
         assert set(pool.map(small_sweep, [1, 2] * 100)) == {small_sweep(1)}
 
 
-@pytest.mark.needs("threads")
 def test_threads_of_an_executor_give_the_same_result() -> None:
     with ThreadPoolExecutor(2) as pool:
         assert run(executor=pool).digest == run().digest
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_loky_gives_the_same_result() -> None:
     from loky import get_reusable_executor
 
@@ -117,7 +111,6 @@ def test_loky_gives_the_same_result() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 @pytest.mark.filterwarnings("ignore")
 def test_the_guides_dask_workers_may_join_late_and_die(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -233,7 +233,6 @@ def test_a_damaged_journal_or_one_of_another_sweep_is_refused(journal: Path) -> 
         run(save=3)
 
 
-@pytest.mark.needs("processes")
 def test_journal_in_use_is_refused(journal: Path) -> None:
     about = {
         "version": el.__version__,

@@ -90,7 +90,6 @@ def test_a_trial_does_not_depend_on_the_other_points_and_trials(
             )
 
 
-@pytest.mark.needs("threads")
 def test_chunks_threads_and_executors_change_nothing(
     whole: el.sweeps.Sweep, monkeypatch: pytest.MonkeyPatch
 ) -> None:

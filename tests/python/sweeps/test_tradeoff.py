@@ -126,7 +126,6 @@ def test_ctrl_c_keeps_the_finished_estimates() -> None:
     assert repr(el.partial_result())
 
 
-@pytest.mark.needs("threads")
 def test_ctrl_c_ends_a_long_count_on_the_callers_threads() -> None:
     network = el.Network(one_way_delay_ms=el.delays.lognormal(10, 0.6), loss_probability=0.01)
     how: dict[str, Any] = {"trials": 50, "count_events": 10**12, "max_trials": 1000}

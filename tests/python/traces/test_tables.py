@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import collections
 import pickle
-import sys
 from typing import Any
 
 import pandas as pd
 import pytest
 
 import electionlab as el
-from electionlab._util import system
 from tests.python.traces.test_trace import busy_cluster
 from tests.support import messages_in_flight, settled
 
@@ -127,19 +125,6 @@ def test_every_protocol_has_tables_of_messages_and_leaders(name: str) -> None:
     cluster.run(max_events=1500)
     assert len(cluster.trace.messages()) == cluster.metrics["messages"]["sent"]
     assert len(cluster.trace.leaders()) == cluster.metrics["leaderships"]
-
-
-@pytest.mark.parametrize("table", ["messages", "votes", "leaders", "to_frame"])
-def test_without_pandas_a_table_says_how_to_get_it(
-    table: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    trace = settled(el.Raft(3)).trace
-    monkeypatch.setitem(sys.modules, "pandas", None)
-    with pytest.raises(
-        ModuleNotFoundError, match="`import pandas`" if system.BROWSER else "pip install pandas"
-    ):
-        getattr(trace, table)()
-    assert trace.to_mermaid()
 
 
 # --- votes ----------------------------------------------------------------------------------------

@@ -20,7 +20,6 @@ import pytest
 
 import electionlab as el
 from electionlab._util import system
-from electionlab._util.optional import require
 from tests.python.cluster.random_actions import some_action
 from tests.support import ENGINE, ROOT, rows, settled, whole_state
 
@@ -699,7 +698,6 @@ def test_trace_rows_name_their_action_node_role_and_message_kind() -> None:
         f"Trace(raft, nodes=3, seed=7, events={cluster.event_count}, rows={len(trace)}, "
         f"end_ms={cluster.now:.3f})"
     )
-    require("matplotlib")
     page = trace._repr_html_()
     assert "more rows" in page
     assert "VoteRequest" in page
@@ -717,7 +715,6 @@ def test_html_of_a_trace_is_escaped() -> None:
 
     cluster = el.Cluster(Hostile(2), seed=1)
     cluster.run()
-    require("matplotlib")
     for page in (cluster.trace._repr_html_(), cluster._repr_html_(), cluster.metrics._repr_html_()):
         assert "<script>" not in page
         assert "<b><b>" not in page

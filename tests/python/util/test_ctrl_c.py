@@ -65,7 +65,6 @@ class Endless(el.UserProtocol):
         self.on_start(ctx)
 
 
-@pytest.mark.needs("threads")
 def test_ctrl_c_aborts_a_trial_that_would_take_hours() -> None:
     before = set(threading.enumerate())
     for experiment in (

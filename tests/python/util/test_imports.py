@@ -7,8 +7,6 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.needs("processes")
-
 FIRST_USE_IN_THREADS = """
 import sys, time
 from concurrent.futures import ThreadPoolExecutor
@@ -32,3 +30,15 @@ def test_importing_the_package_imports_none_of_its_submodules(package: str) -> N
     code = f"import sys, {package}; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], encoding="utf-8").split()
     assert [name for name in loaded if name.startswith(package)] == [package]
+
+
+def test_a_first_election_and_a_first_sweep_do_not_wait_for_the_large_libraries() -> None:
+    code = """
+import sys, electionlab as el
+cluster = el.Cluster(el.Raft(5), seed=1)
+str(cluster.run_until_leader()), str(cluster.nodes)
+str(el.sweep(el.Raft(5), {"nodes": [3, 5]}, trials=100))
+print(*sys.modules)
+"""
+    loaded = subprocess.check_output([sys.executable, "-c", code], encoding="utf-8").split()
+    assert {"matplotlib", "pandas", "scipy"} & set(loaded) == set()

@@ -3,11 +3,7 @@
 from __future__ import annotations
 
 import mmap
-import subprocess
-import sys
-import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +11,6 @@ import pytest
 
 import electionlab as el
 from electionlab._util import system
-from electionlab._util.optional import require
 from tests.conftest import FEATURES
 from tests.python.cli.helpers import refused
 from tests.support import ROOT
@@ -26,26 +21,16 @@ def test_no_test_is_skipped_on_linux() -> None:
     assert all(present for present, _ in FEATURES.values())
 
 
-@pytest.mark.slow
-@pytest.mark.needs("processes")
-def test_the_main_features_need_only_numpy(tmp_path: Path) -> None:
-    script = str(Path(__file__).with_name("numpy_only.py"))
-    hide = "sys.modules.update(matplotlib=None, pandas=None, scipy=None, typer=None)"
-    code = f"import runpy, sys; {hide}; runpy.run_path({script!r})"
-    subprocess.run([sys.executable, "-W", "error", "-c", code], check=True, cwd=tmp_path)
-
-
 def test_the_used_memory_grows_with_an_allocation() -> None:
     before = system.used_memory()
     # The heap may reuse memory that earlier tests have freed, but a mapping gets new pages.
-    # A WebAssembly heap grows only if its free parts are too small.
-    block = bytearray(40_000_000 + before) if system.BROWSER else mmap.mmap(-1, 40_000_000)
+    block = mmap.mmap(-1, 40_000_000)
     for offset in range(0, len(block), 4096):
         block[offset] = 1
     assert 30_000_000 < system.used_memory() - before < 2 * len(block)
 
 
-# --- one core -------------------------------------------------------------------------------------
+# --- threads --------------------------------------------------------------------------------------
 
 WORK: dict[str, Callable[..., Any]] = {
     "sweep": lambda **threads: el.sweep(el.Raft(3), trials=50, **threads)["agreed_ms"].tolist(),
@@ -59,30 +44,9 @@ WORK: dict[str, Callable[..., Any]] = {
 }
 
 
-def forbid_threads(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(system, "HAS_THREADS", False)
-    monkeypatch.delattr(threading.Thread, "start")
-
-
 @pytest.mark.parametrize("work", WORK.values(), ids=WORK)
-def test_without_threads_the_result_is_the_same_and_only_asking_for_more_warns(
-    work: Callable[..., Any], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    expected = work()
-    forbid_threads(monkeypatch)
-    assert work() == work(threads=1) == expected
-    with pytest.warns(el.types.UsageWarning, match="threads=2: has no effect") as warned:
-        assert work(threads=2) == expected
-    assert [warning.filename for warning in warned] == [__file__]
-
-
-def test_without_threads_a_sweep_warns_that_it_does_not_use_its_executor(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    expected = WORK["sweep"]()
-    forbid_threads(monkeypatch)
-    with pytest.warns(el.types.UsageWarning, match="executor=.*: has no effect"):
-        assert WORK["sweep"](executor=ThreadPoolExecutor(2)) == expected
+def test_the_number_of_threads_does_not_change_the_result(work: Callable[..., Any]) -> None:
+    assert work() == work(threads=1) == work(threads=2)
 
 
 # --- what cannot work -----------------------------------------------------------------------------
@@ -97,17 +61,6 @@ def test_the_engine_refuses_libraries_on_the_same_systems() -> None:
     with pytest.raises(ValueError, match="path") as error:
         el.protocols.load_protocol(__file__)
     assert ("in Python" in str(error.value)) != system.HAS_LIBRARIES
-
-
-@pytest.mark.parametrize("browser", [False, True])
-def test_only_outside_a_browser_a_missing_library_comes_from_pip(
-    browser: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(system, "BROWSER", browser)
-    monkeypatch.setitem(sys.modules, "pandas", None)
-    with pytest.raises(ModuleNotFoundError, match="needs pandas") as error:
-        require("pandas")
-    assert ("pip install" in str(error.value)) != browser
 
 
 # --- commands -------------------------------------------------------------------------------------

@@ -190,7 +190,6 @@ print((peak_memory() - before) >> 20)
 
 
 @pytest.mark.slow
-@pytest.mark.needs("processes")
 def test_a_small_file_that_describes_a_huge_run_is_refused_in_little_memory(tmp_path: Path) -> None:
     """Rows are compared during the replay, not after it."""
     small = el.Cluster(el.Raft(3, election_timeout_ms=150), seed=1)
@@ -249,7 +248,6 @@ _LONG_SCENARIO = "cluster raft nodes=5\n" + "run for_ms=100000000\n" * 100
     ],
     ids=["replay", "scenario"],
 )
-@pytest.mark.needs("threads")
 def test_ctrl_c_interrupts_the_processing_of_a_practically_endless_file(
     work: Callable[[], object],
 ) -> None:

@@ -11,16 +11,13 @@
 #include <thread>
 #include <vector>
 
-#include "electionlab/system/system.h"
-
 namespace electionlab::check {
 
-/// Distributes numbered tasks over a fixed set of threads. The calling thread works as thread 0,
-/// and in a browser it is the only one.
+/// Distributes numbered tasks over a fixed set of threads. The calling thread works as thread 0.
 class ThreadPool {
  public:
     explicit ThreadPool(int threads) {
-        for (int i = 1; os::has_threads && i < threads; ++i) {
+        for (int i = 1; i < threads; ++i) {
             threads_.emplace_back([this, i] { worker_loop(i); });
         }
     }

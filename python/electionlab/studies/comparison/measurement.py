@@ -7,7 +7,6 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from electionlab._util.optional import require
 from electionlab.sweeps.chunks import Columns
 from electionlab.sweeps.estimates import HORIZON, Estimate, Statistic, estimate
 
@@ -65,7 +64,6 @@ class Measurement(Estimate):
 
 def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
     """Returns one row per measurement, with the columns of `Measurement`."""
-    require("pandas")
     import pandas as pd
 
     return pd.DataFrame([vars(one) for one in measurements], columns=list(_COLUMNS))

@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import count_progress, keep_on_ctrl_c
 from electionlab._util.text import aligned, counted, listed, wrapped
 from electionlab._util.validation import UsageWarning, no_such, user_stacklevel, whole_number
@@ -209,7 +208,6 @@ class Comparison:
         The cells are texts. A value after ">" is a lower bound, because runs did not finish.
         `to_frame` has the exact values and their intervals.
         """
-        require("pandas")
         import pandas as pd
 
         rows = [[name, *self._cells(name)] for name in self.protocols]
@@ -311,7 +309,6 @@ class Comparison:
         leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
         is the median downtime after a crash. Brackets give 95 % intervals.
         """
-        require("pandas")
         import pandas as pd
 
         rows = []
@@ -362,7 +359,6 @@ class Comparison:
 
         return plot_comparison(self, ax=ax, size=size)
 
-    @or_plain_text
     def _repr_html_(self) -> str:
         above = "".join(f"<p><b>{html.escape(text)}</b></p>" for text in self._warnings())
         below = "<br>".join(map(html.escape, self._notes()))

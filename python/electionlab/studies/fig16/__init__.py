@@ -26,7 +26,6 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.attributes import public_module
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import keep_on_ctrl_c, partial_result
 from electionlab.delays import DelayLike, exponential, hyperexponential
 from electionlab.experiments import leader_crash
@@ -373,7 +372,6 @@ class Fig16:
             The columns are curve (a category), trial (from 0 within each curve), downtime_ms (NaN
             for an abandoned trial) and censored.
         """
-        require("pandas")
         import pandas as pd
 
         sizes = [len(times) for times in self.downtime_ms.values()]
@@ -399,7 +397,6 @@ class Fig16:
             A column such as mean_at_least marks the values that are then only lower bounds.
             Published columns are NaN for curves that are not in the paper.
         """
-        require("pandas")
         import pandas as pd
 
         known = published()
@@ -445,7 +442,6 @@ class Fig16:
         ]
         return "\n".join([*shown[:2], "-" * max(map(len, shown)), *shown[2:]])
 
-    @or_plain_text
     def _repr_html_(self) -> str:
         table = self.table()
         for name in _STATISTICS:

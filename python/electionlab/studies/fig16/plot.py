@@ -5,10 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from electionlab._util.optional import require
-
-require("matplotlib")
-
 import matplotlib.pyplot as plt
 import numpy as np
 from matplotlib.axes import Axes

@@ -18,6 +18,7 @@ import random
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -439,7 +440,7 @@ def _play_schedules(
             runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited
         )
 
-    with keep_on_ctrl_c(lambda: so_far() if runs else None), system.thread_pool(threads) as pool:
+    with keep_on_ctrl_c(lambda: so_far() if runs else None), ThreadPoolExecutor(threads) as pool:
         apply: Any = pool.map if threads > 1 else map
         while (injected := _count_faults(faults)) < wanted:
             if not injected and runs >= MAX_BATCH * each:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.json_data import json_dict
-from electionlab._util.optional import require
 from electionlab._util.text import aligned, counted, wrapped
 from electionlab._util.untrusted import shown
 from electionlab.sweeps.choice import (
@@ -286,7 +285,6 @@ class Advice:
 
         Each estimate NAME has two more columns, NAME_low and NAME_high, that hold its interval.
         """
-        require("pandas")
         import pandas as pd
 
         records = []
@@ -300,7 +298,6 @@ class Advice:
 
     def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
         """Draws the median failover against the needless changes, as `Tradeoff.plot` does."""
-        require("matplotlib")
         from electionlab.plot.tradeoff import Mark, plot_tradeoff
 
         best, system = self.recommended, SYSTEMS[self.system]

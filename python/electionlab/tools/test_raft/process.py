@@ -15,13 +15,11 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import msgspec  # It reads and writes a line three times as fast as the standard library.
+
 from electionlab import _core
 from electionlab._util import system
 from electionlab._util.untrusted import MAX_DEPTH, check_nesting, shown
-
-if not system.BROWSER:
-    # It reads and writes a line three times as fast as the standard library.
-    import msgspec
 
 #: The maximum size of one answer, in bytes.
 MAX_LINE = 8_000_000
@@ -75,14 +73,14 @@ class Limits:
 
     @functools.cached_property
     def _start(self) -> tuple[float, int]:
-        return time.monotonic(), system.own_memory()
+        return time.monotonic(), system.used_memory()
 
     def check(self) -> None:
         """Raises `LimitError` if the time is up, or if the lab's own memory has grown too much."""
         started_s, memory = self._start
         if time.monotonic() > started_s + self.time_limit_s:
             raise LimitError(f"the time limit of {self.time_limit_s:g} s ended the test early")
-        if system.own_memory() > memory + 1e6 * (most := max(self.memory_mb, _MIN_RECORD_MB)):
+        if system.used_memory() > memory + 1e6 * (most := max(self.memory_mb, _MIN_RECORD_MB)):
             raise LimitError(
                 f"the test ended early, because the program's answers took more than {most} MB of "
                 "the lab's memory; store and send less, or raise --memory (memory_mb in Python)"
@@ -284,11 +282,6 @@ class Process:
 
 def require_processes() -> None:
     """Raises ProgramError if programs cannot be tested on this system."""
-    if system.BROWSER:
-        raise ProgramError(
-            "start",
-            "Python in a browser cannot start a program, so install electionlab on your computer",
-        )
     if system.WINDOWS:
         raise ProgramError(
             "start", "testing a program needs Linux or macOS, so on Windows run electionlab in WSL"

@@ -156,11 +156,10 @@ def test_each_reason_not_to_start_has_its_own_message(tmp_path, monkeypatch):
     assert len(reasons) == 7
 
 
-@pytest.mark.parametrize(("name", "advice"), [("WINDOWS", "WSL"), ("BROWSER", "install")])
-def test_other_systems_get_one_sentence(monkeypatch, name, advice):
+def test_windows_is_sent_to_wsl(monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(system, name, True)
-        with pytest.raises(ProgramError, match=advice):
+        patch.setattr(system, "WINDOWS", True)
+        with pytest.raises(ProgramError, match="WSL"):
             Process(["cat"])
 
 

@@ -8,10 +8,6 @@ import sys
 import textwrap
 from typing import Any
 
-import pytest
-
-pytestmark = pytest.mark.needs("processes")
-
 START = {"op": "start", "now_ms": 5.0, "node": 2, "nodes": 4, "seed": 7, "stored": None}
 PROPOSE = {"op": "propose", "now_ms": 6.0, "value": 17}
 
