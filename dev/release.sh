@@ -69,14 +69,14 @@ write_index() {
 <meta name="viewport" content="width=device-width">
 <title>Install electionlab</title>
 <h1>Install electionlab</h1>
-<p>Run these commands in a virtual environment. The first takes electionlab from this page, and the
-second adds the libraries that it needs.</p>
+<p>Run these commands in a virtual environment. The first downloads the wheel for your system from
+this page, and prints its name. Put that name in place of <code>FILE.whl</code>.</p>
 <pre>
-python -m pip install --no-index --no-deps --only-binary :all: --find-links <span id="address">ADDRESS_OF_THIS_PAGE</span> electionlab
-python -m pip install "electionlab[notebook]"
+python -m pip download --no-index --no-deps --only-binary :all: --find-links <span id="address">ADDRESS_OF_THIS_PAGE</span> electionlab
+python -m pip install "./FILE.whl[notebook]"
 </pre>
-<p>If the first command finds no version, this page has no wheel for your system and Python. Stop
-there, download the source archive (.tar.gz), and give that file to <code>pip install</code>, which
+<p>If the first command finds no version, this page has no wheel for your system and Python. Then
+download the source archive (.tar.gz), and give that file to <code>pip install</code>, which
 needs a C++ compiler.</p>
 <script>document.getElementById("address").textContent = location.href.split(/[?#]/)[0]</script>
 <ul>

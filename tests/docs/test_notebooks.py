@@ -58,7 +58,7 @@ def test_answers_are_folded_and_no_prediction_goes_unmarked(path: Path) -> None:
 def test_the_tour_installs_the_package_as_the_guide_does() -> None:
     path = notebooks.FOLDER / TOUR
     guide = (ROOT / "docs/guides/installation.md").read_text(encoding="utf-8").splitlines()
-    commands = re.findall(r"pip install [^`\n]+", notebooks.read(path).cells[0].source)
+    commands = re.findall(r"pip (?:download|install) [^`\n]+", notebooks.read(path).cells[0].source)
     assert commands
     assert [command for command in commands if command not in guide] == []
 
