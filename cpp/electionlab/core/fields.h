@@ -78,8 +78,14 @@
 // This function is global because GCC omits a function's own namespace from the name of T.
 template <class T>
 constexpr bool is_in_namespace_electionlab() {
+#if defined(_MSC_VER) && !defined(__clang__)
+    // The signature ends as in "<struct electionlab::Bully>(void)".
+    const std::string_view text = __FUNCSIG__;
+    return text.substr(text.find(' ', text.find('<')) + 1).starts_with("electionlab::");
+#else
     return std::string_view(__PRETTY_FUNCTION__).find("T = electionlab::") !=
            std::string_view::npos;
+#endif
 }
 
 namespace electionlab {
