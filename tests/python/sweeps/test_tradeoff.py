@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import runpy
 import signal
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab._util.system import thread_pool
 from electionlab.sweeps import tradeoff
 from tests.python.sweeps.test_needless import LOSSY, by_formula
 from tests.support import ROOT
@@ -130,7 +129,11 @@ def test_ctrl_c_ends_a_long_count_on_the_callers_threads() -> None:
     network = el.Network(one_way_delay_ms=el.delays.lognormal(10, 0.6), loss_probability=0.01)
     how: dict[str, Any] = {"trials": 50, "count_events": 10**12, "max_trials": 1000}
     # Leaving the block waits for the executor's job.
-    with thread_pool(1) as executor, ctrl_c_after(cpu_s=0.8), pytest.raises(KeyboardInterrupt):
+    with (
+        ThreadPoolExecutor(1) as executor,
+        ctrl_c_after(cpu_s=0.8),
+        pytest.raises(KeyboardInterrupt),
+    ):
         tradeoff(el.Bully(5), network=network, tolerated_per_month=0.01, executor=executor, **how)
 
 
