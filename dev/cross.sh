@@ -84,5 +84,5 @@ build_cross_cpp_tests() {
     [ ! -e "$debian/usr/include/catch2/catch.hpp" ] || found=("-DCMAKE_FIND_ROOT_PATH=$debian")
     cmake "build/$1" --log-level=WARNING -DELECTIONLAB_{TESTS,FETCH_CATCH2}=ON "${found[@]}" \
         "-DELECTIONLAB_TESTS_FLAGS=-O0 -DCATCH_CONFIG_FAST_COMPILE"
-    cmake --build "build/$1" -j "$cores" --target core_tests
+    cmake --build "build/$1" -j "$jobs" --target core_tests
 }

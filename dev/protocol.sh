@@ -7,6 +7,6 @@ setup_build
 setup_catch2
 with_progress protocol cmake --preset dev -B build/protocol -DCMAKE_CXX_FLAGS_DEBUG=-g1 \
     "-DELECTIONLAB_PROTOCOLS=$(IFS=';' && echo "$*")"
-cmake --build build/protocol -j "$cores"
+cmake --build build/protocol -j "$jobs"
 tags=$(printf '[%s],' "$@")
 build/protocol/core_tests "${tags%,}"

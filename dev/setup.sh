@@ -32,9 +32,6 @@ if [ "$system" = Darwin ] && command -v brew >/dev/null; then
     CMAKE_PREFIX_PATH=$CMAKE_PREFIX_PATH:$(brew --prefix)  # for Catch2
 fi
 
-cores=$(getconf _NPROCESSORS_ONLN)
-cores=$((cores > 8 ? 8 : cores))  # each compiler needs about 2 GB of memory
-
 if [ -z "${CMAKE_CXX_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null; then
     # Another checkout may then use the same cache.
     export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$root CCACHE_NOHASHDIR=1
@@ -207,13 +204,16 @@ install_group() {
     once "$1" pip_install --group "$1"
 }
 
-# Python, compiler, CMake and Ninja.
+# Python, compiler, CMake and Ninja. This sets $jobs, the number of compilers or test workers.
 setup_build() {
     setup_system
     install_group build
     at_least 3.22 cmake --version || pip_install cmake
     command -v ninja >/dev/null || pip_install ninja
     hash -r
+    jobs=$(cmake -P cpp/cmake/jobs.cmake)
+    export CMAKE_BUILD_PARALLEL_LEVEL=$jobs
+    say "jobs at a time: $jobs (to change that, set ELECTIONLAB_JOBS)"
 }
 
 # The libraries that the package needs at run time.
@@ -283,11 +283,6 @@ setup_clang() {
 setup_emscripten() { command -v em++ >/dev/null || apt_install emscripten; }
 
 setup_valgrind() { command -v valgrind >/dev/null || apt_install valgrind; }
-
-setup_test_packages() {
-    setup_dependencies
-    install_group quick
-}
 
 # setup_cmake NAME: installs the `oldest` CMake that the project admits, or the `newest` that it was
 # tried with. The programs are then in build/tools/cmake-NAME/cmake/data/bin.
@@ -390,28 +385,30 @@ sources_sum() {
 with_progress() {
     local log=$logs/build-$1.log
     mkdir -p "$logs"
-    NINJA_STATUS='[%f/%t] ' CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$cores} \
-        "${@:2}" 2>&1 | tee "$log" | show_steps && return
+    NINJA_STATUS='[%f/%t] ' "${@:2}" 2>&1 | tee "$log" | show_steps && return
     # After Ninja has stopped, pip only adds that a subprocess failed.
     grep -E -m 3 -B 2 -A 6 'error:|CMake Error|undefined reference' \
         <(sed '/ninja: build stopped/q' "$log" | cut -c -400) >&2 || tail -n 40 "$log" >&2
     fail "the build failed; its whole output is in $log"$'\n'"To start afresh, remove $root/build"
 }
 
+# Counts the steps on one line, which grows.
 show_steps() {
-    local line began=$SECONDS step='\[([0-9]+)/([0-9]+)\] (Building|Linking)'
+    local line begun='' step='\[([0-9]+)/([0-9]+)\] (Building|Linking)'
     while IFS= read -r line; do
-        if [[ $line =~ $step ]]; then
-            printf '   step %2d of %d, after %d s\n' "${BASH_REMATCH[@]:1:2}" $((SECONDS - began))
-        fi
+        [[ $line =~ $step ]] || continue
+        [ -n "$begun" ] || printf '   of %d steps, done:' "${BASH_REMATCH[2]}"
+        begun=yes
+        printf ' %d' "${BASH_REMATCH[1]}"
     done
+    [ -z "$begun" ] || echo
 }
 
 # build_package PIP_OPTION...: builds the package and installs it without its dependencies. It uses
 # the tree of the CMake preset `test`, so the demo and the tests share one compiled engine. Build
 # isolation would empty that tree.
 build_package() {
-    say "building and installing electionlab into .venv (the first time, this takes a few minutes)"
+    say "building electionlab into .venv (the first time, this takes a few minutes)"
     rm -f "$venv/.done-package"
     # One -v undoes the -q of pip_install, and the other shows the output of the build.
     CMAKE_GENERATOR=Ninja with_progress package pip_install -vv --no-build-isolation --no-deps \
@@ -430,9 +427,33 @@ update_package() {
     printf '%s\n' "$sum" >"$stamp"
 }
 
+# Starts a command in the background, in a process group of its own, which ends with the script.
+in_background() {
+    mkdir -p "$logs"
+    trap stop_background EXIT
+    set -m
+    "$@" </dev/null >"$logs/background-$1.log" 2>&1 &
+    background=$!
+    set +m
+}
+
+# Both ignore a failure. The caller repeats the command, which does what is left and shows its error.
+finish_background() {
+    [ -z "${background:-}" ] || wait "$background" 2>/dev/null || true
+    background=
+}
+
+stop_background() {
+    [ -z "${background:-}" ] || kill -- "-$background" 2>/dev/null || true
+    finish_background
+}
+
+# The libraries are downloaded while the engine compiles.
 setup_package() {
-    setup_dependencies
+    in_background setup_dependencies
     update_package
+    finish_background
+    setup_dependencies
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then

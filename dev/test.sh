@@ -1,29 +1,30 @@
 #!/usr/bin/env bash
 # Runs the tests, after installing what they need and what is missing.
 #
-#   dev/test.sh            the quick groups, in at most 8 minutes and without root
-#   dev/test.sh full       all other groups except those that run only by name
-#   dev/test.sh GROUP...   only these groups, with only their own tools
+#   dev/test.sh            the quick groups: does the lab work on this machine?
+#   dev/test.sh full       what CI adds to them; of the long tests, only a fixed part
+#   dev/test.sh all        every test of every group, before a release
+#   dev/test.sh GROUP...   every test of these groups, with only their own tools
 #
 # Quick groups:
-#   cpp           all C++ test cases, with few seeds for the randomized ones; the unity build
-#   python        the Python tests that are not marked slow
+#   cpp           a part of the C++ tests: the engine, the six families and all scenarios
+#   python        a part of the Python tests: the three uses, the command line, the golden runs
 #   tour          the first notebook
+# Groups of `full`:
 #   lint          ruff, mypy, clang-format, and the layers of imports and includes
-# Full groups:
-#   seeds         the C++ test cases with all their seeds
-#   slow          the Python tests that are marked slow, and the fuzzers of the file readers
+#   seeds         all C++ tests, with all their seeds; the unity build
+#   slow          the other tests in tests/python, and the fuzzers of the file readers
 #   docs          the examples in the pages, and all notebooks
+#   instructions  the pinned instruction counts (valgrind)
+#   browser       ESLint, the debugger and the site (npm, Chromium)
+#   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
+#   sanitize      all C++ tests under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
+# Only in `all`:
 #   accuracy      the simulation against recorded measurements and published figures
 #   packaging     the installed package, its stubs, plugins, old and new CMake, and the benchmarks
 #   mutants       a dozen wrong protocol rules, which the C++ tests must notice
-#   instructions  the pinned instruction counts (valgrind)
 #   macos         a syntax check of the C++ code for macOS 13.3, with Apple's availability marks
-#   browser       ESLint, the debugger and the site (npm, Chromium)
 #   wasm          rebuilds the WebAssembly engine (emscripten)
-#   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
-#   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
-# Only by name:
 #   bindings      some Python tests, with the bindings under the same two sanitizers (gcc)
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
 #   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
@@ -31,6 +32,7 @@
 #   debian        the README's two commands on a minimal Debian 13 and testing (debootstrap, root)
 #   oldest        the same two commands with g++ 11, CMake 3.22 and Python 3.10
 #
+# ELECTIONLAB_JOBS sets the number of compilers and of test workers.
 # With ELECTIONLAB_WERROR=ON, as in CI, the compiler's warnings are errors.
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
@@ -38,53 +40,89 @@
 unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
-quick=(cpp python tour lint)
-full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
-by_name=(bindings golden windows platforms debian oldest)
+quick=(cpp python tour)
+full=(lint seeds slow docs instructions browser servers sanitize)
+all=("${quick[@]}" "${full[@]}" accuracy packaging mutants macos wasm bindings golden windows
+    platforms debian oldest)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
-linux_only=(instructions servers sanitize "${by_name[@]}")
+linux_only=(instructions servers sanitize bindings golden windows platforms debian oldest)
+
+# The group `python` runs these files, without their slow tests. CMakeLists.txt lists those of `cpp`.
+quick_files=(
+    tests/python/checker/test_checker.py
+    tests/python/classroom/test_{course,exercises,grading,stories}.py
+    tests/python/cli/test_{cli,demo}.py
+    tests/python/cluster/test_{cluster,failovers,faults,stepping}.py
+    tests/python/debugger/test_debugger.py
+    tests/python/plot/test_plot.py
+    tests/python/protocols/test_{moves,protocols}.py
+    tests/python/sweeps/test_{plot,sweeps,tradeoff}.py
+    tests/python/traces/test_{saved_files,trace}.py
+)
 
 # --- Steps that several groups share --------------------------------------------------------------
 
-# build_preset NAME [CMAKE_OPTION...]: configures and builds a preset of CMakePresets.json.
+# build_preset NAME TARGET [CMAKE_OPTION...]: configures and builds a preset of CMakePresets.json.
 build_preset() {
-    say "building the C++ tests with the preset $1"
-    with_progress "$1-configure" cmake --preset "$@"
-    with_progress "$1" cmake --build --preset "$1"
+    say "building the C++ tests"
+    with_progress "$1-configure" cmake --preset "$1" "${@:3}"
+    with_progress "$1" cmake --build --preset "$1" --target "$2"
 }
 
+# build_with_cpp_tests [TARGET]
 build_with_cpp_tests() {
     setup_catch2
     compgen -G 'build/test/_core.*' >/dev/null || rm -f "$venv/.done-package"
     update_package
-    build_preset test
+    build_preset test "${1:-all}"
 }
 
-build_sanitized() { build_preset sanitize "-DCMAKE_CXX_COMPILER=$CLANG"; }
+build_sanitized() { build_preset sanitize all "-DCMAKE_CXX_COMPILER=$CLANG"; }
 
-run_ctest() { ctest --preset "$1" -j "$cores" --verbose; }
+run_ctest() { ctest --preset "$1" -j "$jobs" --verbose; }
 
 # Unlike a plain `pytest`, this also runs the tests that are marked slow, unless it is given -m.
 # A test that hangs inside the engine runs no signal handler, so a thread enforces the time limit.
+call_pytest() {
+    python -m pytest -q -n "$jobs" --timeout 1200 --timeout-method thread -m "" "$@"
+}
+
 run_pytest() {
-    setup_test_packages
     setup_package
-    python -m pytest -q -n "$cores" --durations 5 --timeout 1200 --timeout-method thread -m "" "$@"
+    install_group full
+    call_pytest --durations 5 ${ci_part:+--ci} "$@"
+}
+
+# briefly COMMAND...: shows only the last line of tests that pass, but all the output of a failure.
+briefly() {
+    local output
+    if ! output=$("$@" 2>&1); then
+        printf '%s\n' "$output"
+        return 1
+    fi
+    printf '%s\n' "$output" | sed -n '$s/^/   /p'
+}
+
+run_quick_pytest() {
+    setup_package
+    install_group quick
+    briefly call_pytest "$@"
 }
 
 # --- The groups -----------------------------------------------------------------------------------
 
 group_cpp() {
-    build_with_cpp_tests
-    run_ctest test
+    build_with_cpp_tests quick_tests
+    ELECTIONLAB_FEW_SEEDS=1 briefly build/test/quick_tests
 }
 
-group_python() { run_pytest tests/python -m "not slow"; }
+group_python() { run_quick_pytest "${quick_files[@]}" -m "not slow"; }
 
-group_tour() { run_pytest -n 0 tests/docs/test_notebooks.py -k 00_tour; }
+group_tour() { run_quick_pytest -n 0 tests/docs/test_notebooks.py -k 00_tour; }
 
 group_lint() {
-    setup_test_packages
+    setup_dependencies
+    install_group full
     python -m ruff check .
     python -m ruff format --check .
     find cpp tests bench \( -name '*.h' -o -name '*.cpp' \) -print0 |
@@ -101,7 +139,8 @@ group_seeds() {
 
 group_slow() {
     install_group fuzz
-    run_pytest tests/python -m slow
+    run_pytest --dist worksteal "${quick_files[@]}" -m slow
+    run_pytest --dist worksteal tests/python "${quick_files[@]/#/--ignore=}"
     run_pytest tests/fuzz
 }
 
@@ -125,7 +164,7 @@ group_packaging() {
 group_mutants() {
     build_with_cpp_tests
     run_pytest tests/mutants
-    python tests/mutants/run.py --short --tree build/test --jobs "$cores"
+    python tests/mutants/run.py --short --tree build/test --jobs "$jobs"
 }
 
 group_instructions() {
@@ -136,7 +175,7 @@ group_instructions() {
 group_macos() {
     install_group macos
     build_with_cpp_tests
-    python dev/cross/macos.py build/test --jobs "$cores"
+    python dev/cross/macos.py build/test --jobs "$jobs"
 }
 
 # These tests often wait for another process, so one more worker keeps the cores busy.
@@ -146,12 +185,16 @@ group_browser() {
     setup_npm_packages
     NODE_PATH=$root/build/npm/node_modules build/npm/node_modules/.bin/eslint \
         --config dev/eslint.config.cjs python/electionlab/debugger/web
-    run_pytest -n $((cores + 1)) --dist loadfile tests/browser
+    run_pytest -n $((jobs + 1)) --dist loadfile tests/browser
 }
 
 group_servers() {
     setup_servers
-    run_pytest -n $((cores + 1)) tests/servers
+    if [ -n "$ci_part" ]; then
+        run_pytest -n $((jobs + 1)) tests/servers/test_client.py
+        return
+    fi
+    run_pytest -n $((jobs + 1)) tests/servers
     run_pytest -n 0 tests/client_faults  # both systems at once would overload two cores
 }
 
@@ -170,7 +213,8 @@ group_sanitize() {
 # Only the bindings are compiled again, into a copy of the package.
 group_bindings() {
     build_with_cpp_tests
-    setup_test_packages
+    setup_dependencies
+    install_group full
     local folder=$root/build/bindings flags=("-fsanitize=address,undefined" -fno-sanitize-recover=all)
     local module includes
     module=$(python -c 'from electionlab import _core; print(_core.__file__)')
@@ -178,8 +222,8 @@ group_bindings() {
     rm -rf "$folder"
     mkdir "$folder"
     cp -r "${module%/*}" "$folder"
-    printf '%s\0' "$root"/build/test/CMakeFiles/_core.dir/Unity/*.cxx |
-        (cd "$folder" && xargs -0 -n 1 -P "$cores" g++ -std=c++20 -O0 -g1 -fPIC -fvisibility=hidden \
+    printf '%s\0' "$root"/build/test/CMakeFiles/bindings.dir/Unity/*.cxx |
+        (cd "$folder" && xargs -0 -n 1 -P "$jobs" g++ -std=c++20 -O0 -g1 -fPIC -fvisibility=hidden \
             "${flags[@]}" "${includes[@]}" "-I$root"/{cpp,build/test/include} \
             -DELECTIONLAB_VERSION="\"$(python -c 'import electionlab as e; print(e.__version__)')\"" -c)
     g++ -shared "${flags[@]}" "$folder"/*.o build/test/libelectionlab{,_protocol}.a \
@@ -229,7 +273,7 @@ group_windows() {
     local pytest=(in_wine "$folder/Scripts/python.exe" -m pytest -q -p no:cacheprovider
         --timeout 1200 --timeout-method thread -o faulthandler_timeout=300)
     "${pytest[@]}" "${golden_files[@]}" -m "" -k "$golden"
-    "${pytest[@]}" -n "$cores" tests/python -m "not slow" -k "not ($golden)"
+    "${pytest[@]}" -n "$jobs" tests/python -m "not slow" -k "not ($golden)"
     # These are slow, but they need what differs most: pipes, wildcards, locks and new processes.
     "${pytest[@]}" -m slow tests/python/cli/test_shell.py tests/python/cli/test_cli.py \
         tests/python/sweeps/test_sweep_executors.py -k "shell or closed_pipe or processes_give"
@@ -274,31 +318,17 @@ group_oldest() {
 among() { [[ " ${*:2} " = *" $1 "* ]]; }
 duration() { echo "$(($1 / 60)) min $(($1 % 60)) s"; }
 
-# Starts a command in the background, in a process group of its own so that it can be stopped.
-in_background() {
-    set -m
-    "$@" </dev/null >"$logs/background.log" 2>&1 &
-    background=$!
-    set +m
-}
-
-# The group that needs the result repeats the work if it failed, and then shows the error.
-finish_background() {
-    [ -z "$background" ] || wait "$background" || true
-    background=
-}
-
 prepare_python() {
-    setup_test_packages
-    # These fill the caches of mypy, Python's bytecode and Matplotlib's fonts.
-    python -m mypy
+    setup_dependencies
+    install_group quick
+    # This fills the caches of Python's bytecode and of Matplotlib's fonts.
     python -c 'import hypothesis, matplotlib.pyplot, pandas, pytest, scipy.stats'
 }
 
-# Lowers the priority of this process group, so that it only uses a core that the tests leave idle.
+# With its low priority, it only uses cores that the tests leave idle. It shares the memory with them.
 prepare_sanitize() {
     renice -n 19 -p "$BASHPID"
-    build_sanitized
+    CMAKE_BUILD_PARALLEL_LEVEL=$((jobs / 2)) build_sanitized
 }
 
 # The numbers of tests that passed and that were skipped, from the closing lines of pytest and Catch2.
@@ -309,53 +339,58 @@ count_passed() {
                   if (skipped) printf "%d do not apply here, ", skipped }'
 }
 
-# On a Mac, `full` leaves out the groups that need Linux, and says so at the end.
-summary=()
-if [ "$system" != Linux ]; then
-    portable=() others=()
-    for name in "${full[@]}"; do
-        if among "$name" "${linux_only[@]}"; then others+=("$name"); else portable+=("$name"); fi
+groups=() not_here=()
+
+# On a Mac, `full` and `all` leave out the groups that need Linux, and say so at the end.
+add_groups() {
+    local name
+    for name in "$@"; do
+        if [ "$system" != Linux ] && among "$name" "${linux_only[@]}"; then
+            not_here+=("$name")
+        elif ! among "$name" "${groups[*]:-}"; then
+            groups+=("$name")
+        fi
     done
-    full=("${portable[@]}")
-    summary+=("not run, because they need Linux: ${others[*]}")
-    for name in "$@"; do ! among "$name" "${linux_only[@]}" || need_linux "the group $name"; done
-fi
+}
 
 [ $# -gt 0 ] || set -- "${quick[@]}"
-groups=()
 for name in "$@"; do
-    if [ "$name" = full ]; then
-        groups+=("${full[@]}")
-    elif among "$name" "${quick[@]}" "${full[@]}" "${by_name[@]}"; then
-        groups+=("$name")
-    else
-        fail "no group '$name'; choose full, or any of: ${quick[*]} ${full[*]} ${by_name[*]}"
-    fi
+    case $name in
+    full) add_groups "${full[@]}" ;;
+    all) add_groups "${all[@]}" ;;
+    *)
+        among "$name" "${all[@]}" || fail "no group '$name'; choose full, all, or any of: ${all[*]}"
+        ! among "$name" "${linux_only[@]}" || need_linux "the group $name"
+        add_groups "$name"
+        ;;
+    esac
 done
 
 setup_build
 mkdir -p "$logs"
 export ELECTIONLAB_TEST_SITE=$root/build/test-site
 rm -rf "$ELECTIONLAB_TEST_SITE"{,.unfinished}
-background=
-trap '[ -z "$background" ] || kill -- "-$background" 2>/dev/null || true' EXIT
 
-# Work for one core only is done beside the other groups, where it costs less time.
-if [ "${groups[0]}" = cpp ] && among lint "${groups[@]}"; then
+# Downloads and the sanitized build run beside other groups, where they cost less time.
+if [ "${groups[0]}" = cpp ] && among python "${groups[@]}"; then
     in_background prepare_python
-    needed_by="python tour lint ${full[*]}"
-elif [ "${groups[0]}" != sanitize ] && among sanitize "${groups[@]}"; then
+elif [ "$jobs" -gt 1 ] && [ "${groups[0]}" != sanitize ] && among sanitize "${groups[@]}"; then
     setup_catch2
     setup_clang
     in_background prepare_sanitize
-    needed_by=sanitize
+    builds_sanitize=yes
 fi
 
-failed=0
+failed=0 summary=()
 for name in "${groups[@]}"; do
     say "$name"
     began=$SECONDS
-    if among "$name" "${needed_by:-}"; then finish_background; fi
+    if [ -z "${builds_sanitize:-}" ]; then
+        [ "$name" = cpp ] || finish_background
+    elif [ "$name" = sanitize ]; then
+        stop_background  # the group builds the rest with all cores
+    fi
+    if among all "$@" || among "$name" "$@"; then ci_part=; else ci_part=yes; fi
     # Bash ignores `set -e` in a command whose status is tested, so the status is read afterwards.
     set +e
     (set -e; "group_$name") 2>&1 | tee "$logs/$name.log"
@@ -370,14 +405,8 @@ for name in "${groups[@]}"; do
     fi
 done
 
-# left_out COMMAND GROUP...: names the groups that did not run, and the command that runs them.
-left_out() {
-    local name others=()
-    for name in "${@:2}"; do among "$name" "${groups[@]}" || others+=("$name"); done
-    [ ${#others[@]} = 0 ] || summary+=("left out: ${others[*]}" "  run them with: $1")
-}
-left_out "bash dev/test.sh" "${quick[@]}"
-left_out "bash dev/test.sh full" "${full[@]}"
+[ ${#not_here[@]} = 0 ] || say "not run, because they need Linux: ${not_here[*]}"
+among all "$@" || say "CI adds 'bash dev/test.sh full' to the quick tests, and 'all' runs everything"
 say "finished in $(duration "$SECONDS")"
 printf '%s\n' "${summary[@]}"
 exit "$failed"

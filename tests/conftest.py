@@ -20,6 +20,9 @@ FEATURES = {
     "linux": (system.LINUX, "Linux"),
 }
 
+#: The main protocols of the six families, in lower case and without underscores.
+FAMILIES = {"bully", "ring", "raft", "paxos", "multipaxos", "zab", "zkrecipe", "lease"}
+
 # Windows and macOS always have a display, on which Matplotlib would make a window for each figure.
 os.environ["MPLBACKEND"] = "agg"
 
@@ -39,9 +42,30 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--rewrite", action="store_true", help="write what the docs' examples print into the docs"
     )
+    parser.addoption(
+        "--ci", action="store_true", help="obey the markers not_in_ci and cross_product"
+    )
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def part_for_ci(items: list[pytest.Item]) -> list[pytest.Item]:
+    """Of a cross product, CI runs the first case and those that name one of `FAMILIES`."""
+    kept, seen = [], set()
+    for item in items:
+        test, _, case = item.nodeid.removesuffix("]").partition("[")
+        is_optional = item.get_closest_marker("cross_product") and test in seen
+        seen.add(test)
+        if is_optional and FAMILIES.isdisjoint(case.lower().replace("_", "").split("-")):
+            continue
+        if not item.get_closest_marker("not_in_ci"):
+            kept.append(item)
+    return kept
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if config.getoption("ci"):
+        kept = part_for_ci(items)
+        config.hook.pytest_deselected(items=list(set(items) - set(kept)))
+        items[:] = kept
     for item in items:
         for mark in item.iter_markers("needs"):
             for present, name in map(FEATURES.__getitem__, mark.args):

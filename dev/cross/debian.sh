@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes a minimal Debian, and runs the README's two commands there as an ordinary user with sudo.
-# They run in the given order, in a clone of the last commit. The script needs root and debootstrap.
+# They run in the given order, in an unpacked archive of the last commit, whose folder has a space in
+# its name. The script needs root and debootstrap.
 #
 #   sudo bash dev/cross/debian.sh trixie demo test
 set -euo pipefail
@@ -26,7 +27,7 @@ mkdir "$system"
 mount --bind -o dev,exec,suid "$system" "$system"
 
 echo "== making a minimal Debian $1"
-debootstrap --variant=minbase --include=ca-certificates,git,sudo "$1" "$system" >"$folder/log" ||
+debootstrap --variant=minbase --include=ca-certificates,sudo "$1" "$system" >"$folder/log" ||
     { tail "$folder/log" >&2 && exit 1; }
 mount -t proc proc "$system/proc"
 mount -t devpts devpts "$system/dev/pts"
@@ -38,10 +39,10 @@ cp /etc/hosts /etc/resolv.conf "$system/etc"
 cp /etc/ssl/certs/ca-certificates.crt "$system/etc/host-certificates.crt"
 printf '[global]\ncert = /etc/host-certificates.crt\n' >"$system/etc/pip.conf"
 
-git -C "$checkout" bundle create --quiet "$system/srv/electionlab.bundle" HEAD
+git -C "$checkout" archive --prefix "election lab/" -o "$system/srv/electionlab.tar" HEAD
 chroot "$system" /usr/sbin/useradd --create-home --shell /bin/bash newcomer
 echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >"$system/etc/sudoers.d/newcomer"
 chroot "$system" /usr/sbin/runuser --login newcomer -c "
-    git -c advice.detachedHead=false clone --quiet /srv/electionlab.bundle &&
-    cd electionlab && bash dev/cross/readme_commands.sh $2 $3" </dev/null &
+    tar -xf /srv/electionlab.tar &&
+    cd 'election lab' && bash dev/cross/readme_commands.sh $2 $3" </dev/null &
 wait $!  # unlike a command in the foreground, this lets a signal end the script at once

@@ -42,7 +42,7 @@ COMPILER = [
     "-Werror",
     "-Wno-unknown-warning-option",  # the build tree may name warnings that only gcc has
 ]
-TARGETS = ("electionlab_protocol", "electionlab", "_core")
+TARGETS = ("electionlab_protocol", "electionlab", "bindings")
 TOO_NEW = """#include <charconv>
 void parse(const char* text, double& value) { std::from_chars(text, text + 1, value); }
 """

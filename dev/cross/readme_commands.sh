@@ -15,7 +15,7 @@ run() {
 run "$1"
 touch build/first-command-done
 run "$2"
-again=$(find build -name '*.o' ! -path '*/core_tests.dir/*' ! -path '*/_deps/*' \
+again=$(find build -name '*.o' ! -path '*/quick_objects.dir/*' ! -path '*/_deps/*' \
     -newer build/first-command-done)
 if [ -n "$again" ]; then
     printf 'error: dev/%s.sh compiled these again:\n%s\n' "$2" "$again" >&2

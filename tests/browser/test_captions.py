@@ -214,6 +214,7 @@ SESSIONS = [
 
 
 @pytest.mark.parametrize("seed", SESSIONS)
+@pytest.mark.cross_product
 def test_captions_are_true_after_random_clicks_on_any_protocol(reader: Reader, seed: str) -> None:
     chance = random.Random(seed)
     reader.open(random_cluster(seed.partition("-")[0], chance))

@@ -51,6 +51,7 @@ def centre(page: Any, node: int) -> tuple[float, float]:
 
 
 @pytest.mark.parametrize("kind", LABELS)
+@pytest.mark.cross_product
 def test_a_saved_page_shows_labels_acts_on_them_and_saves_a_trace_that_python_loads(
     browser: Any, tmp_path: Path, kind: str
 ) -> None:

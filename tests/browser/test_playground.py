@@ -225,6 +225,7 @@ def test_on_a_phone_the_first_screen_has_the_sliders_and_the_histogram(
 
 
 @pytest.mark.parametrize("name", BUGS)
+@pytest.mark.cross_product
 def test_choosing_a_bug_opens_the_run_of_the_museum_and_a_reload_keeps_it(
     browser: Any, playground: str, tmp_path: Path, name: str
 ) -> None:

@@ -148,6 +148,7 @@ def test_captions_name_the_real_leader_and_what_follows_its_crash(
 
 
 @pytest.mark.parametrize("control", ["[data-node='2']", ".el-skip", ".el-enlarge", ".el-line"])
+@pytest.mark.cross_product
 def test_the_space_bar_plays_and_pauses_after_a_click(browser: Any, control: str) -> None:
     with Watched(browser, paused_clock=True) as watched:
         watched.show(Session(el.Cluster(el.Raft(nodes=5), seed=7)), view="simple")
@@ -188,6 +189,7 @@ def stories(tmp_path_factory: Any) -> Path:
 
 
 @pytest.mark.parametrize("screen", SCREENS, ids=lambda screen: str(screen[0]))
+@pytest.mark.cross_product
 def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen: Any) -> None:
     name, width, height, dark, large = screen
     options = {
@@ -254,6 +256,7 @@ CHOOSE_ALL = """(menu, values) => values.forEach((value) =>
 
 
 @pytest.mark.parametrize("kind", ["stories", "playground", "homework"])
+@pytest.mark.cross_product
 def test_a_slow_device_loses_no_action_and_raises_no_alert(
     browser: Any, stories: Path, kind: str
 ) -> None:
@@ -331,6 +334,7 @@ def test_the_view_fits_a_notebook_without_scrolling(browser: Any, tmp_path: Path
 
 
 @pytest.mark.parametrize("name", sorted(el.protocols.PROTOCOLS))
+@pytest.mark.cross_product
 def test_every_protocol_gets_whole_sentences_and_no_error(browser: Any, name: str) -> None:
     cluster = el.Cluster(el.protocols.PROTOCOLS[name](nodes=5), seed=7)
     view = {"width": 1280, "height": 720}

@@ -73,7 +73,14 @@ def test_there_are_docstring_examples() -> None:
     assert count >= 6
 
 
-@pytest.mark.parametrize("path", TEXTS, ids=lambda p: p.relative_to(ROOT).as_posix())
+@pytest.mark.parametrize(
+    "path",
+    [
+        pytest.param(p, marks=pytest.mark.not_in_ci) if p.parent.name == "validation" else p
+        for p in TEXTS
+    ],
+    ids=lambda p: p.relative_to(ROOT).as_posix(),
+)
 def test_examples_in_the_docs_run_and_print_the_documented_output(
     path: Path, in_a_folder: Path, pytestconfig: pytest.Config
 ) -> None:

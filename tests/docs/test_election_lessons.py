@@ -27,6 +27,7 @@ def test_every_suggested_change_runs_and_has_an_effect(number: int) -> None:
 
 @each_notebook
 @pytest.mark.parametrize("seed", [2, 1229])
+@pytest.mark.not_in_ci
 def test_every_picture_shows_something_with_another_seed(number: int, seed: int) -> None:
     book = notebook(number)
     assert len(book.with_seed(seed).titles) == sum(book.draws)

@@ -34,6 +34,7 @@ def test_every_link_of_the_page_has_a_target() -> None:
 
 
 @pytest.mark.parametrize("name", EXHIBITS)
+@pytest.mark.cross_product
 def test_the_figure_is_drawn_and_small(name: str, tmp_path: Path) -> None:
     path = tmp_path / f"{name}.png"
     museum.draw(name, path)

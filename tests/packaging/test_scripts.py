@@ -16,7 +16,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 BASH = shutil.which("bash") or "bash"
 #: All that the scripts find on the PATH, so there is no Python, compiler or apt-get.
-TOOLS = "awk cat cksum dirname find getconf grep mkdir perl rm sed sort tee"
+TOOLS = "awk cat cksum dirname find grep mkdir perl rm sed sort tee"
 
 
 class Machine:
@@ -123,7 +123,7 @@ def test_full_on_a_mac_runs_the_other_groups_and_names_those_that_need_linux(mac
     text = script.read_text(encoding="utf-8")
     names = ["setup_build", *re.findall(r"(?m)^(group_\w+)\(\)", text)]
     empty = "".join(f"{name}() {{ :; }}\n" for name in names)
-    script.write_text(text.replace("\nsetup_build\n", f"\n{empty}"), encoding="utf-8")
+    script.write_text(text.replace("\nsetup_build\n", f"\njobs=2\n{empty}"), encoding="utf-8")
     result = mac.bash("dev/test.sh", "full")
     assert (result.returncode, result.stderr) == (0, "")
     passed = re.findall(r"(?m)^passed: (\w+)", result.stdout)
@@ -173,7 +173,7 @@ def test_a_build_shows_its_steps_and_if_it_fails_the_error_and_the_log(
     script = ". dev/setup.sh; cmake -GNinja -B b; with_progress p cmake --build b"
     result = subprocess.run([BASH, "-c", script], cwd=checkout, capture_output=True, text=True)
     log = checkout / "build/logs/build-p.log"
-    assert "1 of 2" in result.stdout
+    assert "of 2 steps, done: 1" in result.stdout
     assert "main.cpp" in log.read_text(encoding="utf-8")
     if error:
         assert result.returncode == 1

@@ -1398,6 +1398,7 @@ def test_bad_endpoints_are_skipped(server: Server, new: Contenders) -> None:
             assert leadership.token
 
 
+@pytest.mark.not_in_ci
 def test_a_leader_stays_while_its_server_freezes_and_the_next_one_dies(
     system: str, new: Contenders, records: Records
 ) -> None:

@@ -88,6 +88,7 @@ def test_long_runs_replay_to_the_states_that_the_checker_saw(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ALL)
+@pytest.mark.cross_product
 def test_a_run_to_a_leader_shrinks(name: str) -> None:
     protocol = ALL[name](3)
     runs = [

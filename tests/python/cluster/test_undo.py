@@ -157,6 +157,7 @@ class Program:
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_random_programs_keep_the_history_consistent() -> None:
     done: dict[str, int] = {}
     for seed in range(10_000):

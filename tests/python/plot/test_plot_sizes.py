@@ -114,6 +114,7 @@ def compared() -> el.studies.Comparison:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "size"), [*itertools.product(ALL, ("screen", "paper", "slide"))])
+@pytest.mark.cross_product
 def test_everything_drawn_is_inside_the_figure(
     name: str, size: str, cluster: el.Cluster, tmp_path: Path
 ) -> None:

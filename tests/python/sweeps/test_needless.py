@@ -58,6 +58,7 @@ def test_raft_has_the_rate_of_the_formula(low: int, high: int, loss: float) -> N
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+@pytest.mark.not_in_ci
 def test_the_interval_covers_a_rate_far_below_one_a_month() -> None:
     protocol, right = el.Raft(3, election_timeout_ms=(320, 420)), by_formula(3, 320, 420, 0.02)
     rates = [
@@ -88,6 +89,7 @@ def test_the_estimate_agrees_with_counting(name: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_a_protocol_in_python_has_the_rate_of_the_formula() -> None:
     rate = needless_elections(PythonRaft(3), el.Network(loss_probability=0.1), relative_error=0.15)
     assert is_near(rate, by_formula(3, 150, 300, 0.1))

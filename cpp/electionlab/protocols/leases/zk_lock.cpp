@@ -20,12 +20,12 @@ const std::string& lock_of(LockFlavour flavour) {
     return names[flavour == LockFlavour::kafka ? 0 : 1];
 }
 
-std::int64_t parse_integer(std::string_view digits) {
+std::int64_t integer_in(std::string_view digits) {
     std::int64_t value = 0;
     std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return value;
 }
-NodeId node_in(std::string_view data) { return static_cast<NodeId>(parse_integer(data)); }
+NodeId node_in(std::string_view data) { return static_cast<NodeId>(integer_in(data)); }
 
 // Returns the data to store in the lock znode. Kafka stores the holder and the epoch, such as "3 7"
 // for node 3 in epoch 7. Hadoop stores only the holder, because it uses the id of the transaction
@@ -35,7 +35,7 @@ std::string lock_data(LockFlavour flavour, NodeId node, Epoch epoch) {
     return flavour == LockFlavour::kafka ? name + " " + std::to_string(epoch) : name;
 }
 Epoch epoch_of(LockFlavour flavour, std::string_view data, Zxid czxid) {
-    return flavour == LockFlavour::kafka ? parse_integer(data.substr(data.find(' ') + 1)) : czxid;
+    return flavour == LockFlavour::kafka ? integer_in(data.substr(data.find(' ') + 1)) : czxid;
 }
 
 // Returns the first request that a resigning leader sends.
@@ -382,7 +382,7 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
         case Step::read_lock:
             return on_lock_read(s, ctx, r, work);
         case Step::read_epoch:
-            m.lock_epoch = parse_integer(r.data);
+            m.lock_epoch = integer_in(r.data);
             m.version = r.stat->version;
             m.next = Step::take;
             return;
@@ -570,7 +570,7 @@ constexpr std::array<Invariant<ZkLock>, 2> ZkLock::invariants() {
              const Znode* const was = before.disk.service.find(epoch_znode);
              const Znode* const is = after.disk.service.find(epoch_znode);
              return was == nullptr ||
-                    (is != nullptr && parse_integer(is->data) >= parse_integer(was->data));
+                    (is != nullptr && integer_in(is->data) >= integer_in(was->data));
          }},
     }};
 }

@@ -112,6 +112,7 @@ LOSER_CLEARS_VOTE = (
         ("vote-cleared-by-append", 1, {"one_vote_per_term": "unsafe"}),
     ],
 )
+@pytest.mark.cross_product
 def test_each_rule_is_listed_with_its_worst_harm(
     bug: str, code: int, harms: dict[str, str]
 ) -> None:
@@ -136,6 +137,7 @@ def test_each_rule_is_listed_with_its_worst_harm(
     ],
     ids=["mild bug", "seven nodes", "rare snapshots", "other kind", "other field"],
 )
+@pytest.mark.cross_product
 def test_what_could_not_be_tested_is_neither_passed_nor_accused(
     name: str, changes: list[tuple[str, str]], code: int
 ) -> None:
