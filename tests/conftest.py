@@ -20,8 +20,9 @@ FEATURES = {
     "linux": (system.LINUX, "Linux"),
 }
 
-#: The main protocols of the six families, in lower case and without underscores.
-FAMILIES = {"bully", "ring", "raft", "paxos", "multipaxos", "zab", "zkrecipe", "lease"}
+#: The main protocols of the six families, in lower case and without underscores. The names of
+#: the museum's exhibits have "recipe" for ZooKeeper's.
+FAMILIES = {"bully", "ring", "raft", "paxos", "multipaxos", "zab", "zkrecipe", "recipe", "lease"}
 
 # Windows and macOS always have a display, on which Matplotlib would make a window for each figure.
 os.environ["MPLBACKEND"] = "agg"

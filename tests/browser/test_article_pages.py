@@ -55,7 +55,6 @@ def move(figure: Locator, position: int) -> None:
 
 
 @pytest.mark.parametrize("name", pages.ARTICLES)
-@pytest.mark.cross_product
 def test_every_figure_follows_its_control(name: str, browser: Any, tmp_path: Path) -> None:
     with Watched(browser, viewport=PHONE) as watched:
         page = watched.page

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from math import comb
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pytest
 from matplotlib.figure import Figure
-from scipy import stats
 
 import electionlab as el
 from electionlab.sweeps import Estimate, Sweep, split_brain
@@ -25,11 +25,12 @@ def bully(*timeouts: int, **more: Any) -> Sweep:
     return el.sweep(el.Bully(5), over, trials=200, **more)
 
 
-def test_the_p_value_is_that_of_scipy() -> None:
+def test_the_p_value_is_the_exact_hypergeometric_tail() -> None:
     rng = np.random.default_rng(1)
-    for n, m in rng.integers(1, 3000, (40, 2)):
-        a, b = rng.binomial([n, m], rng.random() ** 3 * np.array([1, 0.8]))
-        expected = stats.fisher_exact(np.array([[a, n - a], [b, m - b]]), "greater").pvalue
+    for n, m in rng.integers(1, 600, (40, 2)).tolist():
+        a, b = rng.binomial([n, m], rng.random() ** 3 * np.array([1, 0.8])).tolist()
+        as_extreme = sum(comb(n, a + moved) * comb(m, b - moved) for moved in range(b + 1))
+        expected = as_extreme / comb(n + m, a + b)
         assert split_brain._fisher_p(share(a, n), share(b, m)) == pytest.approx(expected, 1e-6, 0)
 
 
