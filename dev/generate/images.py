@@ -22,7 +22,6 @@ from typing import Any
 os.environ.setdefault("MPLBACKEND", "Agg")
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
-import advice_accuracy
 import published
 import small_png
 from matplotlib.figure import Figure
@@ -106,9 +105,7 @@ def checker() -> None:
 
 
 def measured() -> None:
-    keep("advice_accuracy", advice_accuracy.plot())
     keep("split_votes", example("reference/sweeps.md", "split_votes.png")["ax"])
-    keep("advice", example("guides/operators.md", "el.advise(")["advice"].plot())
     command("study detectors --plot docs/images/detectors.png")
     command("study fig16 --plot docs/images/fig16.png")
 

@@ -17,8 +17,8 @@ Sweep
     `sweep` measures many elections, and `compare` measures all protocols under the same faults.
     Submodules: `sweeps`, `experiments`, `studies`, `plot`.
 For engineers
-    `advise` weighs a real cluster's timeouts, and `test_raft` tries to break your own Raft. The
-    submodule `client` elects a leader among the copies of your service, through etcd or ZooKeeper.
+    `test_raft` tries to break your own Raft. The submodule `client` elects a leader among the
+    copies of your service, through etcd or ZooKeeper.
 Shared
     `types` has what methods return or raise. After Ctrl-C, `partial_result` has what was finished.
 

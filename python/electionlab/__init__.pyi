@@ -54,7 +54,6 @@ from .protocols.catalog import ZkRecipe as ZkRecipe
 from .protocols.presets import presets as presets
 from .studies.comparison.run import compare as compare
 from .sweeps.run import sweep as sweep
-from .tools.advise.run import advise as advise
 from .tools.test_raft.program import Program as Program
 from .tools.test_raft.run import test_raft as test_raft
 from .traces.trace import Trace as Trace

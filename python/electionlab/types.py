@@ -9,13 +9,11 @@ from electionlab._util.attributes import public_module
 from electionlab._util.validation import UsageWarning
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Diagnosis, Failover, LogEntry, Nodes
-from electionlab.tools.advise.result import Advice
 from electionlab.tools.test_raft.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import Note, Row, TraceError
 
 __all__ = [
-    "Advice",
     "Diagnosis",
     "Event",
     "Failover",

@@ -32,7 +32,6 @@ from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.sweeps import journal
 from electionlab.sweeps.result import _METADATA_KEY, Sweep
-from electionlab.tools.advise.prometheus import read_metrics
 
 ROOT = Path(__file__).resolve().parents[2]
 FOUND = Path(__file__).with_name("found")
@@ -323,19 +322,6 @@ def _logs() -> list[bytes]:
     ]
 
 
-def _read_metrics(path: Path) -> None:
-    family = "hashicorp" if b"lastContact" in path.read_bytes() else "etcd"
-    read_metrics(family, path, dict.fromkeys(("round_trip_ms", "fsync_ms", "writes_per_second")))
-
-
-def _metrics() -> list[bytes]:
-    page = untrusted.read_text(ROOT / "tests/data/metrics/etcd-3.5.1-member1.txt.gz")
-    wanted = (b"etcd_disk_wal_f", b"etcd_network_peer_round", b"etcd_server_id", b"process_start")
-    contact = b'consul_raft_leader_lastContact{quantile="0.%d"} %d\n'
-    etcd = b"\n".join(line for line in page.splitlines() if line.startswith(wanted))
-    return [etcd, contact % (5, 30) + contact % (99, 95)]
-
-
 READERS: dict[str, Reader] = {
     "trace": Reader(_read_trace, _traces),
     "observed": Reader(_read_trace, _observed),
@@ -343,7 +329,6 @@ READERS: dict[str, Reader] = {
     "seeds": Reader(_try("class.csv", read_seeds), lambda: [b"name,seed\nann,1\n", b"bob;2\r\n"]),
     "sweep": Reader(_try("sweep.toml", lambda path: sweep_arguments(read_toml(path))), _sweeps),
     "calibration": Reader(_try("etcd.json", Measured.load), _calibrations),
-    "metrics": Reader(_try("metrics.txt", _read_metrics), _metrics),
     "journal": Reader(_read_journal, _journals),
     "result": Reader(_read_result, _results),
     "logs": Reader(_read_logs, _logs),

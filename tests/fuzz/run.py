@@ -24,7 +24,6 @@ ROOT = Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "build" / "fuzz"
 IN_PYTHON = (
     "trace", "observed", "task", "seeds", "sweep", "calibration", "journal", "result", "logs",
-    "metrics",
 )  # fmt: skip
 PROGRAM = FOLDER / "engine" / "fuzz_scenario"
 

@@ -61,7 +61,6 @@ def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
         "Program",
         "UserProtocol",
         "__version__",
-        "advise",
         "check",
         "compare",
         "partial_result",

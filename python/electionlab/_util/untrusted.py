@@ -17,7 +17,6 @@ import math
 import os
 import re
 import stat
-import sys
 import time
 import unicodedata
 import zlib
@@ -82,14 +81,6 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
             data += file.read(limit + 1 - len(data))
     if found.st_size > limit or len(data) > limit:
         raise UntrustedFileError(f"larger than {limit / 1e6:g} MB")
-    return _unpack_gzip(data, limit) if data[:2] == b"\x1f\x8b" else data
-
-
-def read_input(limit: int = MAX_BYTES) -> bytes:
-    """Reads the standard input up to ``limit`` bytes, and decompresses it if it is gzip data."""
-    data = sys.stdin.buffer.read(limit + 1)
-    if len(data) > limit:
-        raise UntrustedFileError(f"the standard input must have at most {limit:,} bytes")
     return _unpack_gzip(data, limit) if data[:2] == b"\x1f\x8b" else data
 
 

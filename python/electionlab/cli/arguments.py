@@ -43,8 +43,8 @@ def delay_like(name: str, text: str) -> float | tuple[float, float]:
     return duration_ms(name, low), duration_ms(name, high)
 
 
-def measurement(name: str, text: str) -> float | tuple[float, float] | dict[float, float]:
-    """Parses a duration, a range of durations, or one or more percentiles such as p99=60ms."""
+def distribution(name: str, text: str) -> DelayLike:
+    """Parses a duration, a range of durations, or percentiles such as p50=8ms,p99=60ms."""
     if not text.startswith("p"):
         try:
             return delay_like(name, text)
@@ -54,20 +54,11 @@ def measurement(name: str, text: str) -> float | tuple[float, float] | dict[floa
     with contextlib.suppress(ValueError):
         times = {float(level): duration_ms(name, time) for level, _, time in parts}
         if len(times) == len(parts):
-            return times
-    raise ValueError(f"{name} {text!r}: must be different percentiles, such as p50=8ms,p99=60ms")
-
-
-def distribution(name: str, text: str) -> DelayLike:
-    """Parses a duration, a range of durations, or percentiles such as p50=8ms,p99=60ms."""
-    given = measurement(name, text)
-    try:
-        return percentiles(given) if isinstance(given, dict) else given
-    except ValueError:
-        raise ValueError(
-            f"{name} {text!r}: must be two or more percentiles below p100 whose times are above 0 "
-            "and do not decrease, such as p50=8ms,p99=60ms"
-        ) from None
+            return percentiles(times)
+    raise ValueError(
+        f"{name} {text!r}: must be two or more different percentiles below p100 whose times are "
+        "above 0 and do not decrease, such as p50=8ms,p99=60ms"
+    )
 
 
 def probability(name: str, text: str) -> float:

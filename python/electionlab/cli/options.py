@@ -16,7 +16,7 @@ import dataclasses
 import functools
 import inspect
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any, get_args
@@ -31,7 +31,6 @@ from electionlab.cli.arguments import (
     delay_like,
     distribution,
     duration_ms,
-    measurement,
 )
 from electionlab.cli.output import reports_errors
 from electionlab.delays import Delay
@@ -90,10 +89,7 @@ class _Parser:
 
 
 _TIME_PARSER, _SPAN_PARSER = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
-_DELAY_PARSER, _MEASUREMENT_PARSER = (
-    _Parser("TIME[:TIME]", distribution),
-    _Parser("TIME[:TIME]", measurement),
-)
+_DELAY_PARSER = _Parser("TIME[:TIME]", distribution)
 _BYTES_PARSER, _COUNT_PARSER = _Parser("BYTES", byte_count), _Parser("COUNT", count)
 
 
@@ -104,8 +100,7 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
     """
     accepted = accepted_types(annotation)
     if Delay in accepted:
-        # A measurement maps percentiles to numbers. A table of delays is a mapping of mappings.
-        return _MEASUREMENT_PARSER if Mapping[Any, float] in get_args(annotation) else _DELAY_PARSER
+        return _DELAY_PARSER
     if name.endswith("_ms"):
         return _SPAN_PARSER if tuple in accepted else _TIME_PARSER
     if name.endswith("_bytes"):

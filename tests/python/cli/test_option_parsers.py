@@ -10,7 +10,6 @@ from electionlab.cli import arguments
 from electionlab.cli.options import _parser_for
 from electionlab.delays import DelayLike
 from electionlab.model.delay_table import DelayTable
-from electionlab.tools.advise.run import Measured
 
 
 @pytest.mark.parametrize(
@@ -19,7 +18,6 @@ from electionlab.tools.advise.run import Measured
         (float | None, arguments.duration_ms),
         (float | tuple[float, float], arguments.delay_like),
         (DelayLike | DelayTable, arguments.distribution),
-        (Measured, arguments.measurement),
         (float | Literal["NoDelay"], arguments.duration_ms),
         (float | Literal["quintuple"], arguments.duration_ms),
     ],

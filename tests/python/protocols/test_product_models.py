@@ -11,7 +11,7 @@ import electionlab as el
 
 PRESET = el.presets["hashicorp_raft"]
 LOOPBACK = el.Network(one_way_delay_ms=0.2)
-#: The median of 30 failovers of three real servers; see docs/validation/advice_method.md.
+#: The median of 30 failovers of three real servers; see docs/validation/recorded_faults.md.
 REAL_MEDIAN_MS = 2120
 #: Percentiles of 120 more such failovers.
 REAL_MS = {5: 1336, 25: 1728, 50: 2039, 75: 2351, 95: 2756}
@@ -46,14 +46,6 @@ def test_a_leader_is_elected_when_a_majority_has_noticed(nodes: int, warm_up_ms:
     for measure, rank in (("detection_ms", 0), ("elected_ms", nodes // 2)):
         expected = np.quantile(noticed[:, rank], levels)
         assert np.quantile(result.column(measure), levels) == pytest.approx(expected, rel=0.03)
-
-
-@pytest.mark.slow
-def test_advise_agrees_with_the_preset() -> None:
-    median = np.median(failovers().column("elected_ms"))
-    advised = el.advise("nomad", members=3, settings=[{}]).rows[0].failover_median_ms.value
-    assert advised == pytest.approx(median, rel=0.04)
-    assert advised == pytest.approx(REAL_MEDIAN_MS, rel=0.1)
 
 
 @pytest.mark.parametrize(

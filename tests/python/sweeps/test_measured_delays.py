@@ -16,7 +16,6 @@ from electionlab.model.network import plain
 from electionlab.sweeps.chunks import Progress
 from electionlab.sweeps.points import Base, make_points
 from electionlab.sweeps.rare_causes import chance_above
-from electionlab.tools.advise.conditions import Time
 
 SAMPLES = delays.lognormal(2, 1, min_ms=4).sample_ms(2000)
 PINGS = delays.empirical(SAMPLES)
@@ -140,12 +139,6 @@ def test_rare_outliers_do_not_lengthen_an_experiment() -> None:
         return point.definition["experiment"]
 
     assert experiment(1e6) == experiment(6)
-
-
-def test_advice_allows_for_longer_delays_than_the_longest_sample() -> None:
-    time = Time("fsync_ms", PINGS)
-    assert [time.median, time.p99] == pytest.approx(np.quantile(SAMPLES, [0.5, 0.99]), rel=0.05)
-    assert 0 < time.above(2 * SAMPLES.max()) < 1 / SAMPLES.size
 
 
 def test_samples_are_saved_but_not_printed(tmp_path: Path) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import inspect
 import json
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -15,7 +14,7 @@ from electionlab.classroom.stories import Story
 from electionlab.studies.soak_testing.run import Soak
 
 RESULTS = [
-    *(el.types.Advice, el.types.RaftTest, el.Trace, Story),
+    *(el.types.RaftTest, el.Trace, Story),
     *(el.studies.Comparison, el.sweeps.Tradeoff),
     *(el.studies.fig16.Fig16, el.sweeps.Sweep, el.checker.Matrix),
 ]
@@ -36,18 +35,8 @@ def test_methods_of_the_same_name_return_the_same_type(result: type) -> None:
         assert name != "to_html" or list(signature.parameters)[1] == "path"
 
 
-@pytest.mark.parametrize(
-    "make",
-    [
-        lambda: el.types.RaftTest(verdict="unknown", sentence="It did not start."),
-        pytest.param(
-            lambda: el.advise("etcd", round_trip_ms=1, trials=400), marks=pytest.mark.slow
-        ),
-    ],
-    ids=["test_raft", "advise"],
-)
-def test_to_dict_is_plain_json_data(make: Any) -> None:
-    data = make().to_dict()
+def test_to_dict_is_plain_json_data() -> None:
+    data = el.types.RaftTest(verdict="unknown", sentence="It did not start.").to_dict()
     assert json.loads(json.dumps(data, allow_nan=False)) == data
 
 

@@ -1,7 +1,8 @@
-"""Measures real etcd and real client-go for docs/validation/advice_accuracy.md.
+"""Measures real systems under faults for docs/validation/recorded_faults.md.
 
-python bench/accuracy/measure_advice.py etcd        # 30 minutes
-python bench/accuracy/measure_advice.py client-go   # 10 minutes, after a build of several minutes
+python bench/accuracy/record_faults.py etcd        # 30 minutes
+python bench/accuracy/record_faults.py client-go   # 10 minutes, after a build of several minutes
+python bench/accuracy/record_faults.py hashicorp   # prints its results, and saves nothing
 """
 
 from __future__ import annotations
@@ -20,13 +21,18 @@ from pathlib import Path
 from statistics import NormalDist
 from typing import Any
 
+import numpy as np
+
 sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
 
+import electionlab as el
+from bench.servers.calibration.failover import LOOPBACK
 from bench.servers.calibration.run import measure_etcd
 from bench.servers.etcd import EtcdCluster
 from bench.servers.harness import discovery, golang
+from bench.servers.hashicorp import HashicorpCluster
 
-MEASURED = Path(__file__).parent / "data/advice"
+MEASURED = Path(__file__).parent / "data/faults"
 ELECTION_MS = (500, 1000, 2000)
 #: The lengths of pauses are log-normal, with these percentiles.
 PAUSE_MS = {"p50": 1000, "p99": 5000}
@@ -120,9 +126,40 @@ def client_go(count: int = 300) -> dict[str, Any]:
     }
 
 
+def hashicorp() -> None:
+    """Measures the pauses that depose a real leader, and real failovers, at a multiplier of 1."""
+    with HashicorpCluster(3, partitions=False) as cluster:
+        for pause_ms in (350, 450, 550, 800):
+            lost = 0
+            for _ in range(10):
+                before = cluster.wait_leader()
+                time.sleep(0.5)
+                cluster.pause(before.node)
+                time.sleep(pause_ms / 1000)
+                cluster.resume(before.node)
+                time.sleep(0.7)
+                lost += cluster.wait_leader().epoch > before.epoch
+            print(f"{lost} of 10 pauses of {pause_ms} ms deposed the leader", flush=True)
+        times = []
+        for wait_s in np.random.default_rng(1).uniform(1, 3, 120):
+            time.sleep(wait_s)
+            before, start = cluster.wait_leader(), cluster.now_ms
+            cluster.crash(before.node)
+            times.append(cluster.wait_leader(after_epoch=before.epoch).at_ms - start)
+            cluster.restart(before.node)
+            cluster.wait_ready([before.node])
+    crash = el.experiments.leader_crash(until="elected")
+    preset = el.presets["hashicorp_raft"].make(3)
+    simulated = el.sweep(preset, experiment=crash, network=LOOPBACK, trials=100_000, seed=1)
+    for name, each in (("real", times), ("preset", simulated.column("elected_ms"))):
+        print(name, "p5, p25, p50, p75, p95:", np.percentile(each, (5, 25, 50, 75, 95)).round())
+
+
 if __name__ == "__main__":
+    systems = {"etcd": etcd, "client-go": client_go, "hashicorp": hashicorp}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("system", choices=["etcd", "client-go"])
-    measure = etcd if parser.parse_args().system == "etcd" else client_go
-    text = json.dumps(measure(), separators=(",", ":"))
-    (MEASURED / f"{measure.__name__}.json").write_text(text + "\n")
+    parser.add_argument("system", choices=list(systems))
+    measure = systems[parser.parse_args().system]
+    if recording := measure():
+        text = json.dumps(recording, separators=(",", ":"))
+        (MEASURED / f"{measure.__name__}.json").write_text(text + "\n")

@@ -1,1 +1,0 @@
-"""Recommends election timeouts for a real cluster by simulating failover time and stability."""
