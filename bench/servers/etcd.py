@@ -99,15 +99,15 @@ class EtcdCluster(RealCluster):
 
     def _prepare(self) -> Sequence[dict[str, int]]:
         n = self.nodes
-        self._client_ports, self._peer_ports, proxies = (
+        self._client_ports, self.peer_ports, proxies = (
             self._ports[:n],
             self._ports[n : 2 * n],
             self._ports[2 * n :],
         )
-        self._advertised_ports = proxies[:n] if self._partitions else self._peer_ports
+        self._advertised_ports = proxies[:n] if self._partitions else self.peer_ports
         self.endpoints = [f"127.0.0.1:{port}" for port in self._client_ports]
         return [
-            {"listen": self._advertised_ports[i], "port": self._peer_ports[i], "target": i + 1}
+            {"listen": self._advertised_ports[i], "port": self.peer_ports[i], "target": i + 1}
             for i in range(n)
         ]
 
@@ -133,7 +133,7 @@ class EtcdCluster(RealCluster):
             "--advertise-client-urls",
             url(self._client_ports[node - 1]),
             "--listen-peer-urls",
-            url(self._peer_ports[node - 1]),
+            url(self.peer_ports[node - 1]),
             "--initial-advertise-peer-urls",
             url(self._advertised_ports[node - 1]),
             "--initial-cluster",

@@ -1,0 +1,316 @@
+"""Predicts and then counts the spurious elections of real servers; see real_elections.md.
+
+python bench/accuracy/real_elections.py predict
+unshare --net python bench/accuracy/real_elections.py measure   # as root; 40 minutes
+python bench/accuracy/real_elections.py table
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import dataclasses
+import json
+import math
+import os
+import random
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from scipy import stats
+
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+
+import electionlab as el
+from bench.servers.calibration.failover import LOOPBACK
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import discovery
+from bench.servers.harness.processes import ServerError
+from bench.servers.zookeeper import ZooKeeperEnsemble
+
+DATA = Path(__file__).parent / "data/elections"
+#: Each round gives every case a fresh cluster, and its number is part of the seed.
+ROUNDS, ROUND_S = 6, 360
+MONTH_S = 30 * 86_400
+CURATOR = [
+    Path(f"/usr/share/java/{name}.jar")
+    for name in ("curator-client", "curator-framework", "curator-recipes", "guava")
+]
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """A system's settings and its faults.
+
+    Attributes:
+        system: "etcd", or "Curator" for clients of one ZooKeeper server.
+        nodes: The number of members or clients.
+        tick_ms: etcd's --heartbeat-interval, or ZooKeeper's tickTime.
+        timeout_ms: etcd's --election-timeout, or the session timeout.
+        pre_vote: etcd's --pre-vote.
+        loss_percent: The share of the packets between members that the kernel drops.
+        pause_ms: The median and the p99 of the log-normal pauses.
+        every_s: The mean time between two pauses in the whole cluster.
+    """
+
+    system: str
+    nodes: int
+    tick_ms: int
+    timeout_ms: int
+    pre_vote: bool = False
+    loss_percent: int = 0
+    pause_ms: tuple[int, int] | None = None
+    every_s: float = 0
+
+    def __str__(self) -> str:
+        fault = f"{self.loss_percent} % loss" if self.loss_percent else "control"
+        if self.pause_ms:
+            fault = "pauses {}/{} every {} s".format(*self.pause_ms, self.every_s)
+        setting = f"{self.tick_ms}/{self.timeout_ms}{' PreVote' * self.pre_vote}"
+        return f"{self.nodes} {self.system} {setting}, {fault}"
+
+    @property
+    def pause_length(self) -> el.delays.Delay:
+        """The distribution of the pauses."""
+        return el.delays.percentiles(dict(zip((50, 99), self.pause_ms, strict=True)))
+
+
+CASES = (
+    Case("etcd", 5, 50, 250),
+    Case("etcd", 5, 50, 250, loss_percent=2),
+    Case("etcd", 5, 50, 250, True, loss_percent=2),
+    Case("etcd", 3, 50, 250, loss_percent=8),
+    Case("etcd", 3, 50, 250, True, loss_percent=15),
+    Case("etcd", 3, 100, 1000, loss_percent=20),
+    Case("etcd", 3, 100, 1000, pause_ms=(700, 5000), every_s=5),
+    Case("etcd", 3, 100, 1000, True, pause_ms=(700, 5000), every_s=5),
+    Case("etcd", 5, 100, 500, True, pause_ms=(200, 2000), every_s=2),
+    Case("etcd", 3, 100, 500, pause_ms=(100, 800), every_s=1),
+    Case("Curator", 3, 200, 2000),
+    Case("Curator", 3, 200, 2000, pause_ms=(600, 4000), every_s=4),
+    Case("Curator", 3, 2000, 4000, pause_ms=(1500, 10_000), every_s=8),
+)
+
+# --- predicting -----------------------------------------------------------------------------------
+
+
+def model(case: Case) -> tuple[Any, el.Network, list[Any]]:
+    """The protocol, the network and the faults that describe a case to the lab."""
+    if case.system == "etcd":
+        protocol = el.presets["etcd"].from_settings(
+            case.nodes,
+            heartbeat_interval_ms=case.tick_ms,
+            election_timeout_ms=case.timeout_ms,
+            pre_vote=case.pre_vote,
+        )
+    else:
+        protocol = el.presets["curator_latch"].make(
+            case.nodes,
+            session_timeout_ms=case.timeout_ms,
+            tick_ms=case.tick_ms,
+            connect_timeout_ms=(case.timeout_ms, case.timeout_ms + 1000),  # for a single server
+            poll_interval_ms=0,
+        )
+    network = dataclasses.replace(
+        LOOPBACK, transport="tcp", loss_probability=case.loss_percent / 100
+    )
+    if not case.pause_ms:
+        return protocol, network, []
+    pauses = el.actions.at_random(
+        el.actions.pause("random"), every_ms=1000 * case.every_s, repair_after_ms=case.pause_length
+    )
+    return protocol, network, [pauses]
+
+
+def prediction(case: Case) -> dict[str, Any]:
+    """The elections in all rounds together, by the rate and by plain simulation of 200 rounds."""
+    protocol, network, faults = model(case)
+    rate = el.sweeps.spurious_elections(protocol, network, faults=faults, seed=1)
+    wait = el.experiments.schedule([], until="horizon", horizon_ms=1000 * ROUND_S)
+    runs = el.sweep(protocol, experiment=wait, network=network, faults=faults, trials=200, seed=1)
+    months = ROUNDS * ROUND_S / MONTH_S
+    return {
+        **{name: getattr(rate, name) * months for name in ("value", "low", "high")},
+        "at_most": bool(rate.at_most),
+        "warning": rate.warning,
+        "simulated": ROUNDS * float(runs.column("spurious_elections").mean()),
+    }
+
+
+def predict() -> None:
+    found = {str(case): prediction(case) for case in CASES}
+    (DATA / "predicted.json").write_text(json.dumps(found, indent=1) + "\n")
+
+
+# --- measuring ------------------------------------------------------------------------------------
+
+
+def pause_signals(case: Case, seconds: float, seed: int) -> Iterator[tuple[float, int, int]]:
+    """Yields the time in s, the node from 0 and the signal for each pause and for its end.
+
+    As in `at_random`, the pauses begin at exponential intervals, whether or not the last one has
+    ended, and each picks one of the nodes that are running.
+    """
+    if not case.pause_ms:
+        return
+    draws, wakes_s, now_s = random.Random(seed), [0.0] * case.nodes, 0.0
+    median, p99 = case.pause_ms
+    sigma = math.log(p99 / median) / stats.norm.ppf(0.99)
+    while (now_s := now_s + draws.expovariate(1 / case.every_s)) < seconds:
+        if running := [node for node, at_s in enumerate(wakes_s) if at_s < now_s]:
+            node = draws.choice(running)
+            wakes_s[node] = min(seconds, now_s + median / 1000 * draws.lognormvariate(0, sigma))
+            yield now_s, node, signal.SIGSTOP
+            yield wakes_s[node], node, signal.SIGCONT
+
+
+class Group:
+    """The processes of one case. They stop when ``stack`` closes."""
+
+    def __init__(self, case: Case, stack: contextlib.ExitStack, classes: str) -> None:
+        self.case = case
+        role = "member" if case.system == "etcd" else "client"
+        self.names = [f"{role}{node + 1}" for node in range(case.nodes)]
+        if case.system == "etcd":
+            flags = {"heartbeat_ms": case.tick_ms, "election_ms": case.timeout_ms}
+            cluster = EtcdCluster(case.nodes, pre_vote=case.pre_vote, partitions=False, **flags)
+        else:
+            cluster = ZooKeeperEnsemble(1, tick_ms=case.tick_ms)
+        self.cluster = stack.enter_context(cluster)
+        self.processes = cluster.processes
+        if case.system == "Curator":
+            java = [cluster.server.java, "-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+            java += [f"-Dlogback.configurationFile={self.processes.folder / 'logback.xml'}"]
+            java += ["-XX:-UsePerfData", "-cp", f"{_classpath()}:{classes}", "Latch"]
+            for name in self.names:
+                self.processes.start(name, [*java, cluster.endpoints[0], str(case.timeout_ms)])
+
+    def _logged(self, pattern: str) -> list[str]:
+        logs = (self.processes.log(name).read_text() for name in self.names)
+        return re.findall(pattern, "".join(logs))
+
+    def wins(self) -> list[str]:
+        """The term or the znode of each election so far."""
+        found = self._logged(r'became leader at ([^"\n]+)')
+        ended = any(code is not None for code in self.processes.exit_codes().values())
+        joined = len(self._logged("joined the election")) == self.case.nodes
+        if ended or not found or (self.case.system == "Curator" and not joined):
+            raise ServerError(f"{self.case}: a process has ended, or the election has not begun")
+        return found
+
+    def loss_rules(self) -> Iterator[str]:
+        """The rules for nftables. A packet has a member's peer port at only one of its ends."""
+        if loss := self.case.loss_percent:
+            ports = ", ".join(map(str, self.cluster.peer_ports))
+            for end in ("sport", "dport"):
+                yield f"tcp {end} {{ {ports} }} numgen random mod 100 < {loss} drop"
+
+
+def _classpath() -> str:
+    return ":".join([discovery.zookeeper().classpath, *map(str, CURATOR)])
+
+
+def _nft(script: str) -> None:
+    subprocess.run(["nft", "-f", "-"], input=script, text=True, check=True)
+
+
+def run_round(cases: Sequence[Case], seconds: int, number: int) -> dict[str, Any]:
+    """Starts a fresh cluster for each case, and then gives them their faults at the same time."""
+    with contextlib.ExitStack() as stack:
+        classes = stack.enter_context(tempfile.TemporaryDirectory())
+        source = Path(__file__).with_name("Latch.java")
+        subprocess.run(["javac", "-cp", _classpath(), "-d", classes, source], check=True)
+        groups = [Group(case, stack, classes) for case in cases]
+        # The steps without a signal only measure how late this process is woken.
+        steps = [(step / 50, 0, 0, 0) for step in range(50 * seconds + 1)]
+        for k, case in enumerate(cases):
+            steps += [(*step, k) for step in pause_signals(case, seconds, 100 * number + k)]
+        steps.sort()
+        time.sleep(10)
+        before = [group.wins() for group in groups]
+        rules = "\n".join(rule for group in groups for rule in group.loss_rules())
+        chain = f"chain input {{\ntype filter hook input priority 0\n{rules}\n}}"
+        _nft(f"table ip loss {{\n{chain}\n}}\n")
+        stack.callback(_nft, "delete table ip loss\n")
+        began_s, lag_s = time.monotonic(), 0.0
+        for at_s, node, sent, k in steps:
+            time.sleep(max(0, began_s + at_s - time.monotonic()))
+            if sent:
+                groups[k].processes.signal(groups[k].names[node], sent)
+            lag_s = max(lag_s, time.monotonic() - began_s - at_s)
+        wins = {str(g.case): (old, g.wins()) for g, old in zip(groups, before, strict=True)}
+        return {
+            "round": number,
+            "machine": discovery.machine(),
+            "servers": sorted({group.cluster.system["server"] for group in groups}),
+            "worst_lag_ms": round(1000 * lag_s),
+            "elections": {name: len(new) - len(old) for name, (old, new) in wins.items()},
+            "new_epochs": {name: len({*new} - {*old}) for name, (old, new) in wins.items()},
+        }
+
+
+def prepare() -> None:
+    """Shields the servers from the machine's disk and load, and its network from our rules."""
+    if [name for _, name in socket.if_nameindex()] != ["lo"]:
+        sys.exit("measure drops packets, so start it as root with `unshare --net`")
+    if not all(jar.exists() for jar in CURATOR):
+        sys.exit("Curator is not installed: apt-get install libcurator-recipes-java")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    tempfile.tempdir = "/dev/shm"
+    os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))  # Child processes inherit it.
+
+
+def measure() -> None:
+    prepare()
+    lines = []
+    for number in range(1, ROUNDS + 1):
+        lines.append(json.dumps(run_round(CASES, ROUND_S, number)) + "\n")
+        (DATA / "measured.jsonl").write_text("".join(lines))
+        print(lines[-1], end="", flush=True)
+
+
+# --- comparing ------------------------------------------------------------------------------------
+
+
+def interval(counts: Sequence[int]) -> tuple[float, float]:
+    """A 95 % interval for the sum of the clusters' counts.
+
+    Elections come in bursts, so it is Student's interval over the clusters. It is widened to that
+    of a Poisson count, because a few clusters can agree by chance.
+    """
+    total, n = sum(counts), len(counts)
+    half = stats.t.ppf(0.975, n - 1) * np.std(counts, ddof=1) * math.sqrt(n)
+    low = stats.gamma.ppf(0.025, total) if total else 0
+    return max(0, min(low, total - half)), max(stats.gamma.ppf(0.975, total + 1), total + half)
+
+
+def table() -> None:
+    """Prints the recorded counts beside the recorded predictions."""
+    rounds = [json.loads(line) for line in (DATA / "measured.jsonl").read_text().splitlines()]
+    if len(rounds) != ROUNDS:
+        sys.exit(f"only {len(rounds)} of {ROUNDS} rounds were measured")
+    print(f"{'':52}{'real':17}predicted  factor  simulated")
+    for name, said in json.loads((DATA / "predicted.json").read_text()).items():
+        counts = [each["elections"][name] for each in rounds]
+        real = "{} [{:.0f}, {:.0f}]".format(sum(counts), *interval(counts))
+        value = said["high" if said["at_most"] else "value"]
+        predicted = f"{'<= ' * said['at_most']}{value:.0f}"
+        factor = f"{value / sum(counts):.2f}" if sum(counts) else "-"
+        print(f"{name:52}{real:17}{predicted:>9}{factor:>8}{said['simulated']:11.0f}")
+    print("worst scheduling lag of each round, in ms:", *(each["worst_lag_ms"] for each in rounds))
+
+
+if __name__ == "__main__":
+    commands = {"predict": predict, "measure": measure, "table": table}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("command", choices=list(commands))
+    commands[parser.parse_args().command]()
