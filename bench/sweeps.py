@@ -16,9 +16,9 @@ a significance level of 0.001.
 This measures large studies instead. It fails if ten million trials of one measure and their
 estimates need more than 300 MB, or if 8,000 points take longer to estimate than to simulate.
 
-    python bench/sweeps.py --needless
+    python bench/sweeps.py --spurious
 
-This compares `needless_elections` with counting needless elections to the same precision.
+This compares `spurious_elections` with counting spurious elections to the same precision.
 """
 
 from __future__ import annotations
@@ -328,18 +328,18 @@ def large_studies() -> bool:
     return small and max(seconds.values()) == seconds["simulation"]
 
 
-# --- needless elections ---------------------------------------------------------------------------
+# --- spurious elections ---------------------------------------------------------------------------
 
 
-def needless_elections() -> None:
+def spurious_elections() -> None:
     """Prints how much longer counting would take to reach the estimator's standard error."""
-    header("needless elections of five nodes at 2 % loss: CPU seconds for the same precision")
+    header("spurious elections of five nodes at 2 % loss: CPU seconds for the same precision")
     network, hours = el.Network(loss_probability=0.02), 5
     hour = el.experiments.schedule([], leader=1, until="horizon", horizon_ms=3_600_000)
     for low, high in ((150, 300), (156, 281), (260, 360)):
         raft = el.Raft(5, election_timeout_ms=(low, high))
         start = time.process_time()
-        rate = el.sweeps.needless_elections(raft, network, count_events=0)
+        rate = el.sweeps.spurious_elections(raft, network, count_events=0)
         middle = time.process_time()
         el.sweep(raft, network=network, experiment=hour, trials=hours, threads=1, progress=False)
         per_month = (time.process_time() - middle) * 720 / hours
@@ -360,13 +360,13 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="how often each is measured: 5")
     parser.add_argument("--seconds", type=float, default=1.0, help="about, of each measurement: 1")
     parser.add_argument("--large", action="store_true", help="measure large studies instead")
-    parser.add_argument("--needless", action="store_true", help="measure needless_elections")
+    parser.add_argument("--spurious", action="store_true", help="measure spurious_elections")
     arguments = parser.parse_args()
     if arguments.rounds < 1 or not 0.001 <= arguments.seconds <= 60:
         parser.error("--rounds must be 1 or more, --seconds 0.001 to 60")
     surroundings()
-    if arguments.needless:
-        needless_elections()
+    if arguments.spurious:
+        spurious_elections()
     elif arguments.large:
         if not large_studies():
             raise SystemExit("a goal was missed")

@@ -102,7 +102,7 @@ def raft(trials: int, seed: int, timeout_ms: tuple[int, int] = (150, 300), **opt
         el.Raft(5, election_timeout_ms=timeout_ms),
         trials=trials,
         seed=seed,
-        measures=["agreed_ms", "no_leader_ms", "split_votes", "false_elections"],
+        measures=["agreed_ms", "no_leader_ms", "split_votes", "spurious_elections"],
         common_random_numbers=True,
         progress=False,
         **options,
@@ -125,13 +125,13 @@ def cases(trials: int, seed: int) -> list[Case]:
         ]
     splits: list[Question] = [("split_votes", "mean"), ("split_votes", "share")]
     unled: list[Question] = [("no_leader_ms", "mean"), ("no_leader_ms", "p90")]
-    needless: list[Question] = [("false_elections", "mean"), ("false_elections", "share")]
+    spurious: list[Question] = [("spurious_elections", "mean"), ("spurious_elections", "share")]
     return [
         Case("150-300", [default], [*times(450, "p1", "p99.9", geometric_mean, std), *splits]),
         Case("150-165", [narrow], [*times(1000), *splits]),
         Case("150-155", [heavy], [*times(2000, "p99.9", std), *splits]),
         Case("150-165, horizon 1 s", [cut], [*times(500, above(1200)), *unled, *splits], [narrow]),
-        Case("no crash, 8 % loss", [rare], needless),
+        Case("no crash, 8 % loss", [rare], spurious),
         Case("150-300 minus 150-290, paired", [default, near], [*times(300), *splits]),
         Case("150-155 minus 150-300, paired", [heavy, default], times(300)),
         Case("150-165 minus 150-300, independent", [narrow, default], times(300), paired=False),

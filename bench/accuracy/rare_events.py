@@ -1,4 +1,4 @@
-"""Compares `tail` and `needless_elections` with plain counting, on random configurations.
+"""Compares `tail` and `spurious_elections` with plain counting, on random configurations.
 
     python bench/accuracy/rare_events.py [--estimator tail] [--configurations 200] [--seed 1]
 
@@ -42,8 +42,8 @@ ROWS: dict[str, dict[str, dict[str, Any]]] = {
     "tail": {
         "tail": {"particles": 100, "max_repetitions": 16, "relative_error": 0.3, "threads": 1}
     },
-    "needless_elections": {
-        f"needless_elections, count_events={events}": {
+    "spurious_elections": {
+        f"spurious_elections, count_events={events}": {
             "count_events": events,
             "relative_error": 0.15,
             "max_trials": 10_000,
@@ -263,7 +263,7 @@ def elections(events: int, seed: int, **arguments: Any) -> tuple[int, float]:
     return cluster.metrics["leaderships"] - before, (cluster.now - start_ms) / MONTH_MS
 
 
-def count_needless(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> Case | None:
+def count_spurious(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> Case | None:
     """Draws a configuration and counts its elections. None means that it could not."""
     setup_seed, wanted = rng.getrandbits(60), rng.choice([3, 3, 10])
     events = EVENTS_PER_RUN // (2 if warm_up else 1)
@@ -291,7 +291,7 @@ def count_needless(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) 
 def draw(estimator: str, seed: int, index: int) -> Case:
     """Draws configurations until the truth of one can be counted. It calls no estimator."""
     for_tail = count_tail if index % 4 else count_rare_cause
-    count = for_tail if estimator == "tail" else count_needless
+    count = for_tail if estimator == "tail" else count_spurious
     rng, redrawn = Random(f"{estimator} {seed} {index}"), 0
     with warnings.catch_warnings():
         # Faults leave some trials without a leader to crash, which neither side counts.

@@ -86,6 +86,7 @@ Value describe_value(const CatalogEntry& entry) {
                        {"family", d.about.family},
                        {"main_options", d.about.main_options},
                        {"needs_fifo", d.about.needs_fifo},
+                       {"uses_tcp", d.about.uses_tcp},
                        {"source", d.about.source},
                        {"assumptions", d.about.assumptions},
                        {"cost", d.about.cost},

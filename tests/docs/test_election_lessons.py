@@ -104,7 +104,7 @@ def test_stepping_through_five_nodes_counts_the_votes_of_five() -> None:
     assert "of 3" not in outcome.printed + outcome.titles[0]
 
 
-def test_split_votes_and_needless_elections_are_as_frequent_as_predicted() -> None:
+def test_split_votes_and_spurious_elections_are_as_frequent_as_predicted() -> None:
     changed, book = notebook(3).suggested, notebook(3).after()
     for outcome in (notebook(3).after("delay = 10"), changed["delay = 4"]):
         shares = [int(share) for share in re.findall(r"(\d+)%", outcome.printed)]

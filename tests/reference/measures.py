@@ -232,42 +232,69 @@ class Run:
 
     # --- Stability, votes and messages ------------------------------------------------------------
 
-    def gave_up(self, node: Node, start: int, stop: int) -> bool:
-        """Whether a node that leads at `start` has crashed or stepped down by itself by `stop`."""
-        states = self.states[start : stop + 1]
-        if any(state.views[node].role == "down" for state in states):
-            return True
-        for before, state in pairwise(states):
-            was, now = before.views[node], state.views[node]
-            if now.role not in LEADING:
-                rivals = any(v.role == "candidate" for n, v in state.views.items() if n != node)
-                is_deposed = now.epoch > was.epoch if self.rules.has_epochs else rivals
-                return not is_deposed and now.leader in (None, node)
+    def gave_up(self, node: Node, last: int, stop: int) -> bool:
+        """Whether the incumbent of the moment `last` has crashed, resigned or handed over."""
+        start = last
+        while self.incumbents[start - 1] == node != self.elected.get(start):
+            start -= 1
+        asked_ms = None
+        for i in range(start + 1, stop + 1):
+            state = self.states[i]
+            view = state.views[node]
+            if view.role == "down" or state.step in self.handovers:
+                return True
+            if state.disturbed_row == state.row:
+                row = self.trace[state.row]
+                if (row["action"], row.get("node")) == ("command", node):
+                    asked_ms = self.ms(0, i)
+            is_asked = asked_ms is not None and self.ms(0, i) - asked_ms <= self.rules.time_scale_ms
+            if is_asked and view.role not in LEADING:
+                return True
         return False
 
-    def leader_changes(self) -> Iterator[tuple[int, bool]]:
-        """Yields (moment, is a false election) for each change of leader."""
+    @cached_property
+    def handovers(self) -> set[int]:
+        """The steps in which a node runs for election on the leader's order."""
+        if "TimeoutNow" not in self.trace.message_kinds:
+            return set()
+        columns, kind = self.trace._columns, self.trace.message_kinds.index("TimeoutNow")
+        steps = {
+            columns["step"][i]
+            for i in rows_of(self.trace, "deliver")
+            if columns["message_kind"][i] == kind
+        }
+        notes = (self.trace[i] for i in rows_of(self.trace, "note") if columns["step"][i] in steps)
+        return {row["step"] for row in notes if row.get("note") == "takes_over"}
 
-        def elected(node: Node, by: int) -> int:
-            return max(i for i, winner in self.elected.items() if winner == node and i <= by)
+    @cached_property
+    def spurious_elections(self) -> list[int]:
+        """The moment from which each spurious election counts."""
+        found = []
+        for won in self.elected:
+            last = next(filter(self.is_led, range(won - 1, -1, -1)), None)
+            if last is None or self.gave_up(old := self.incumbents[last], last, won):
+                continue
+            for i, state in enumerate(self.states[won:], won):
+                if state.views[old].role == "down":
+                    break
+                if old in state.live and not state.is_cut_off(old):
+                    found.append(i)
+                    break
+        return found
 
+    def leader_changes(self) -> list[int]:
         reigns = [(i, node) for i, node in enumerate(self.incumbents) if node is not None]
-        for (last, old), (i, new) in pairwise(reigns):
-            if old != new:
-                since = elected(old, last)
-                is_false = elected(new, i) > since and not self.gave_up(old, last, i)
-                yield i, is_false
+        return [i for (_, old), (i, new) in pairwise(reigns) if old != new]
 
     def counts(self, stop: int) -> dict[str, int]:
         """Counts what happened before the moment `stop`."""
         ran = [epoch for i, _, epoch in self.candidacies if i < stop]
         led = [epoch for i, _, epoch, _ in self.leaderships if i < stop]
         epochs = set(ran) - {0} if self.rules.has_epochs else set()
-        changes = [change for change in self.leader_changes() if change[0] < stop]
         return {
             "leaderships": len(led),
-            "leader_changes": len(changes),
-            "false_elections": sum(is_false for _, is_false in changes),
+            "leader_changes": sum(i < stop for i in self.leader_changes()),
+            "spurious_elections": sum(i < stop for i in self.spurious_elections),
             "candidacies": len(ran),
             "epochs_with_candidates": len(epochs),
             "epochs_won": len(epochs & set(led)),

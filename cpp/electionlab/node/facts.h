@@ -58,7 +58,7 @@ struct ReplyTimeout {
 };
 
 /// The leader of an idle cluster stays for as long as its messages meet all of these deadlines.
-/// They give an upper bound of the needless elections, so a deadline may be too short, but never
+/// They give an upper bound of the spurious elections, so a deadline may be too short, but never
 /// too long. 0 means no such deadline, and if all are 0, nothing is promised.
 struct Deadlines {
     Duration heartbeat{};  ///< from the arrival of one heartbeat to that of the next

@@ -581,6 +581,9 @@ class WithWorkload final : private Types, public AnyProtocol {
             own.view = handler(disks.election(state), inner, effects.election());
         });
         effects.copy_election_effects();
+        if (effects.election().take_handover()) {
+            effects.accept_handover();
+        }
         if (context.self <= context.members) {
             update_worker(own, context, effects);
         }

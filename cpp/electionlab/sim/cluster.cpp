@@ -41,7 +41,7 @@ Value measures_to_value(const Monitor& monitor, Instant now) {
         {"split_brain_ms", m.split_brain.to_ms()},
         {"leaderships", m.leaderships},
         {"leader_changes", m.leader_changes},
-        {"false_elections", m.false_elections},
+        {"spurious_elections", m.spurious_elections},
         {"candidacies", m.candidacies},
         {"epochs_with_candidates", m.epochs_with_candidates},
         {"epochs_won", m.epochs_won},

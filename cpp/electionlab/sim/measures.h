@@ -58,8 +58,9 @@ struct Measures {
     Duration split_brain{};           ///< time with two or more acting leaders
     std::int64_t leaderships = 0;     ///< how many times a node began to act as leader
     std::int64_t leader_changes = 0;  ///< how many times a different node became the incumbent
-    /// How many times a leader was replaced although it had not crashed or stepped down by itself.
-    std::int64_t false_elections = 0;
+    /// The elections that were won although the last incumbent had not crashed, resigned or handed
+    /// over. If it was paused or cut off, they count only once it is back.
+    std::int64_t spurious_elections = 0;
     /// How many times a node became a candidate, or ran for election again in a new epoch.
     std::int64_t candidacies = 0;
     std::int64_t epochs_with_candidates = 0;  ///< the number of epochs that had a candidate

@@ -90,12 +90,18 @@ class Monitor {
     [[nodiscard]] bool is_member(NodeId node) const {
         return configuration_.empty() || configuration_.has_member(node);
     }
-    /// Records a fault, a repair or a request such as a leadership transfer. It must come before
-    /// the resulting change of a view or of the links.
+    /// Records a fault or a repair. It must come before the resulting change of a view or a link.
     void on_fault(Instant now) {
         last_fault_ = now;
         blip_.number = 0;
     }
+    /// Like `on_fault`, for a request that `node` has accepted.
+    void on_request(NodeId node, Instant now) {
+        on_fault(now);
+        resigns_until_ = node == last_incumbent_ ? now + time_scale_ : resigns_until_;
+    }
+    /// Records that a node runs for election because the leader has told it to.
+    void on_handover() { gave_up_ = true; }
     /// Records that an epoch has elected a leader or chosen a value.
     void note_win(Epoch epoch);
     /// Adds the time that has passed up to `now` to the measured durations, such as `no_leader`.
@@ -200,6 +206,8 @@ class Monitor {
         /// starts, and also if the member crashes or is paused before its start.
         bool has_begun = false;
         std::int64_t elected_in = 0;
+        /// The elections that will count as spurious when this former incumbent is back.
+        std::int64_t uncounted_elections = 0;
     };
 
     /// A loss of the incumbent that ended before anybody noticed it.
@@ -222,7 +230,8 @@ class Monitor {
     [[nodiscard]] bool acts(NodeId node) const {
         return std::binary_search(acting_.begin(), acting_.end(), node);
     }
-    [[nodiscard]] bool gives_up(const View& before, const View& after) const;
+    EL_COLD void note_spurious_election();
+    EL_COLD void count_spurious_elections(const ClusterState& state);
     void note_candidacy(Epoch epoch);
     void note_detection(NodeId node, const ClusterState& state);
     EL_COLD void note_loss(const ClusterState& state);
@@ -280,10 +289,12 @@ class Monitor {
     NodeId last_incumbent_ = no_node;
     std::int64_t changed_in_ = 0;
     std::int64_t incumbent_elected_in_ = 0;
-    // Whether the last incumbent crashed or stepped down by itself.
+    // Whether the last incumbent crashed, resigned or handed over.
     bool gave_up_ = false;
-    CopiedList<EpochRecord> epochs_;  // sorted by epoch
-    Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
+    Instant resigns_until_;  // if the incumbent steps down by then, it does so on request
+    CopiedList<NodeId> absent_leaders_;  // the members with `uncounted_elections`
+    CopiedList<EpochRecord> epochs_;     // sorted by epoch
+    Epoch last_contested_epoch_ = 0;     // the highest epoch that had a candidate
     // The newest epoch that has been discarded from `epochs_`. All older epochs are discarded too.
     Epoch forgotten_ = 0;
     std::uint32_t losses_ = 0;

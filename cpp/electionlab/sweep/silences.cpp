@@ -198,7 +198,7 @@ class Sampler final : public DelaySource {
         double weight = 0;
         is_counted_ = false;
         failovers_ = 0;
-        leaderships_ = 0;
+        elections_ = 0;
         while (run_to_election()) {
             if (step_of(simulation_.now()) >= -before_) {
                 weight += 1 / likelihood_ratio();
@@ -383,22 +383,17 @@ class Sampler final : public DelaySource {
 
     // Runs to the next election, and returns false if the run ends first. If the leader steps down
     // before its successor is elected, the election counts at that earlier time, because a long
-    // silence can postpone the election itself beyond the end of the run.
+    // silence can postpone the election itself beyond the end of the run. Plain runs count exactly
+    // what the monitor counts.
     bool run_to_election() {
         const auto is_election = [this](const Simulation& simulation) {
             const Monitor& monitor = simulation.monitor();
-            if (leaderships_ != monitor.measures().leaderships) {
-                leaderships_ = monitor.measures().leaderships;
-                // A leader that resumes from a stall begins a leadership without an election.
-                const auto is_new = [&](NodeId node) {
-                    return monitor.elected_in(node) == simulation.steps();
-                };
-                if (std::ranges::any_of(monitor.acting(), is_new)) {
-                    return !std::exchange(is_counted_, false) && leaderships_ > 1;
-                }
+            if (elections_ < monitor.measures().spurious_elections) {
+                ++elections_;
+                return !std::exchange(is_counted_, false);
             }
-            if (std::exchange(failovers_, monitor.failovers().size()) <
-                monitor.failovers().size()) {
+            if (!sources_.empty() && std::exchange(failovers_, monitor.failovers().size()) <
+                                         monitor.failovers().size()) {
                 const Role role = simulation.view(monitor.failovers().back().leader).role;
                 return (role == Role::follower || role == Role::candidate) &&
                        !std::exchange(is_counted_, true);
@@ -539,7 +534,7 @@ class Sampler final : public DelaySource {
     Instant end_;
     std::vector<Silence> silences_;  // one for each source
     std::size_t failovers_ = 0;
-    std::int64_t leaderships_ = 0;
+    std::int64_t elections_ = 0;
     bool is_counted_ = false;  // whether the next election was counted when the leader stepped down
 };
 

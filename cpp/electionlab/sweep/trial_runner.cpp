@@ -409,7 +409,7 @@ const Failover* TrialRunner::first_failover() const {
     const auto is_agreed = [](const Failover& each) { return each.agreed != Instant::never(); };
     for (std::size_t i = earlier_elections(); i < all.size(); ++i) {
         if (!all[i].by_fault && all[i].lost > baseline_.effects_end) {
-            continue;  // The fault was a blip, and this is a needless election of its own.
+            continue;  // The fault was a blip, and this is a spurious election of its own.
         }
         if (simulation_.config().initial_leader != no_node ||
             (!due_.empty() && (all[i].by_fault || std::ranges::any_of(all.first(i), is_agreed)))) {
@@ -619,7 +619,7 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.split_votes[row] = after.split_votes - before.split_votes;
     table.leaderships[row] = after.leaderships - before.leaderships;
     table.leader_changes[row] = after.leader_changes - before.leader_changes;
-    table.false_elections[row] = after.false_elections - before.false_elections;
+    table.spurious_elections[row] = after.spurious_elections - before.spurious_elections;
     table.messages[row] = baseline_.measured ? simulation_.messages_sent() - baseline_.sent : 0;
     table.event_count[row] = simulation_.steps();
     table.measured[row] = baseline_.measured ? 1 : 0;

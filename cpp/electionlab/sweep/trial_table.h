@@ -26,7 +26,7 @@ enum class Until : std::uint8_t {
 inline constexpr std::string_view trial_totals[] = {
     "no_leader_ms",   "no_majority_leader_ms", "no_agreed_leader_ms",    "no_connected_leader_ms",
     "split_brain_ms", "candidacies",           "epochs_with_candidates", "split_votes",
-    "leaderships",    "leader_changes",        "false_elections",        "no_commit_ms"};
+    "leaderships",    "leader_changes",        "spurious_elections",     "no_commit_ms"};
 
 /// An allocator that leaves new elements uninitialised. Resizing the result arrays therefore does
 /// not touch their memory. The worker threads touch it first, so they share that cost.
@@ -72,9 +72,8 @@ struct TrialTable {
     TrialColumn<std::int64_t> leaderships;  ///< the number of times that a member became leader
     /// the number of times that leadership moved to a different node
     TrialColumn<std::int64_t> leader_changes;
-    /// The number of times that a leader was replaced although it had neither crashed nor stepped
-    /// down voluntarily.
-    TrialColumn<std::int64_t> false_elections;
+    /// The elections won although the last leader had not crashed, resigned or handed over.
+    TrialColumn<std::int64_t> spurious_elections;
     TrialColumn<std::int64_t> messages;     ///< number of messages sent
     TrialColumn<std::int64_t> event_count;  ///< number of events in the whole trial
     TrialColumn<std::int64_t> old_leader;   ///< the id of the leader that was lost, or 0
@@ -110,7 +109,7 @@ struct TrialTable {
         visit("split_votes", self.split_votes);
         visit("leaderships", self.leaderships);
         visit("leader_changes", self.leader_changes);
-        visit("false_elections", self.false_elections);
+        visit("spurious_elections", self.spurious_elections);
         visit("messages", self.messages);
         visit("event_count", self.event_count);
         visit("old_leader", self.old_leader);

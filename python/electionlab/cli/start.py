@@ -63,6 +63,7 @@ NetworkOptions = Annotated[
         Network,
         delay="one_way_delay_ms",
         loss="loss_probability",
+        transport="transport",
         duplicate="duplicate_probability",
         retransmit="retransmission_timeout_ms",
     ),

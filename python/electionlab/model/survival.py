@@ -140,6 +140,24 @@ def one_way_of(round_trip: Delay) -> Delay:
     return _from_times_by_share(halved | slow, round_trip.spec.get("min_ms", 0) / 2)
 
 
+def with_tail(samples: Delay) -> Delay:
+    """Returns an empirical delay with a tail, because the next value may be the longest yet.
+
+    The k-th longest of n samples is exceeded with the probability k / (n + 1). Beyond the longest,
+    the delay follows the log-normal distribution through it and the median of the positive samples.
+    """
+    ordered = samples._samples_ms()[::-1]
+    size, positive = ordered.size, max(2, int(np.count_nonzero(ordered)))
+    ranks = np.r_[np.geomspace(1, size, 60), np.linspace(1, size, 30)].round().astype(int)
+    times = {int(k) / (size + 1): float(ordered[k - 1]) for k in ranks}
+    middle, last, beyond = (
+        NormalDist().inv_cdf(1 - k / (size + 1)) for k in ((positive + 1) / 2, 1, 0.5)
+    )
+    spread = ordered[0] / max(float(np.median(ordered[:positive])), 1e-6)
+    longer_ms = ordered[0] * spread ** ((beyond - last) / (last - middle))
+    return _from_times_by_share(times | {0.5 / (size + 1): float(f"{longer_ms:.6g}")}, 0)
+
+
 @functools.lru_cache(maxsize=512)
 def shifted(delay: Delay, by_ms: float) -> Delay:
     """Returns ``delay`` plus a constant time."""

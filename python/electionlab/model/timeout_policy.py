@@ -214,7 +214,7 @@ def warn_if_learning(policies: Iterable[TimeoutPolicy | None]) -> None:
             warnings.warn(
                 f"timeout_policy: {type(policy).__name__} defines observe, and may be measured "
                 "before it has learned. Give warm_up_ms to the experiment or to "
-                "needless_elections, and raise it until the answer stops moving. If the policy "
+                "spurious_elections, and raise it until the answer stops moving. If the policy "
                 "needs no time, give 0",
                 UsageWarning,
                 stacklevel=user_stacklevel(),

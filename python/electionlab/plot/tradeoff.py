@@ -189,15 +189,10 @@ class _Chart:
     def _scale_times(self) -> None:
         ax = self.ax
         times = [mark.time for mark in self.marks if math.isfinite(mark.time.value)]
-        values = [t.value for t in times if not t.at_least] or [t.value for t in times] or [1.0]
-        # A time far above the usual ones is drawn as a bound, to leave room for the rest.
-        factor, level = (3, 0.5) if len(values) > _MANY else (4, 0.75)
-        usual = float(np.quantile(values, level, method="nearest"))
-        most = factor * max([usual, *(m.time.value for m in self.marks if m.is_best)])
-        kept = [time for time in times if time.value <= most]
-        ends = [end for t in kept for end in (t.low, t.value, t.high) if 0 <= end <= 1.5 * t.value]
+        ends = [end for t in times for end in (t.low, t.value, t.high) if 0 <= end <= 1.5 * t.value]
         low, high = min(ends, default=0.0), max(ends, default=0.0) or 1.0
-        self.ceiling = high if len(kept) == len(self.marks) else 1.15 * high
+        # A failover that never ends is drawn above all others.
+        self.ceiling = high if len(times) == len(self.marks) else 1.15 * high
         has_arrows = self.ceiling > high or any(time.at_least for time in times)
         below, above = np.array([0.22, 0.42 if has_arrows else 0.34]) / charts.inches(ax)[1]
         if 0 < 4 * low < high:

@@ -27,6 +27,7 @@ class Preset:
         options: Options of the protocol that differ from its defaults, the main timeout first.
         source: Where the numbers are documented.
         differs: How the real system differs from the model with these options.
+        uses_tcp: Whether the system's messages travel over TCP.
         log_options: Further options for ``make(log=True)``.
         translate: The function that converts the system's own settings to options, if the preset
             has one. See `from_settings`.
@@ -37,6 +38,7 @@ class Preset:
     options: Mapping[str, Any]
     source: str
     differs: str = ""
+    uses_tcp: bool = True
     log_options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
     translate: Callable[..., dict[str, Any]] | None = dataclasses.field(default=None, repr=False)
 
@@ -64,6 +66,7 @@ class Preset:
         protocol = Protocol.__new__(PROTOCOLS[name])
         protocol._preset_times = {key: own[key] for key in own if key.endswith("_ms")}
         protocol._init_with_preset(nodes, own, options)
+        protocol._preset_uses_tcp = self.uses_tcp
         return protocol
 
     @property
@@ -236,6 +239,7 @@ def named_protocol(
 presets: Mapping[str, Preset] = _Presets(
     {
         "raft_paper": Preset(
+            uses_tcp=False,
             system="Raft as in the paper",
             protocol="raft",
             options={"election_timeout_ms": (150, 300), "heartbeat_interval_ms": 75},

@@ -5,11 +5,12 @@ from .choice import Setting as Setting
 from .choice import Tradeoff as Tradeoff
 from .estimates import Estimate as Estimate
 from .estimates import above as above
-from .needless import needless_elections as needless_elections
 from .result import Sweep as Sweep
 from .run import Precision as Precision
 from .samplers import grid as grid
 from .samplers import zipped as zipped
 from .splitting import Tail as Tail
 from .splitting import tail as tail
+from .spurious import Rate as Rate
+from .spurious import spurious_elections as spurious_elections
 from .tradeoff_run import tradeoff as tradeoff

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.text import aligned, compact, counted, listed, wrapped
-from electionlab.sweeps import plot_text
+from electionlab._util.text import aligned, compact, counted, wrapped
+from electionlab.sweeps import plot_text, remedies
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
 
 if TYPE_CHECKING:
@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
     from electionlab.plot.sizes import Size
+    from electionlab.sweeps.points import Point
     from electionlab.sweeps.result import Sweep
+    from electionlab.sweeps.spurious import Rate
 
 #: Tables and figures do not tell rates below this one apart. It is one election in eight years.
 NEGLIGIBLE = 0.01
@@ -37,7 +39,7 @@ class Setting:
     Attributes:
         values: The swept values by name.
         failover_ms: The chosen statistic of the failover time.
-        needless_per_month: The elections in 30 days that happen although no leader has crashed.
+        spurious_per_month: The spurious elections in 30 days, with their causes.
         split_brain: The share of trials with two leaders at once, or None if it was not measured.
         objection: What rules the setting out whatever its rate, such as "two leaders", or "".
         protocol: The protocol with this setting, ready for a `Cluster`.
@@ -45,7 +47,7 @@ class Setting:
 
     values: dict[str, Any]
     failover_ms: Estimate
-    needless_per_month: Estimate
+    spurious_per_month: Rate
     split_brain: Estimate | None = None
     objection: str = ""
     protocol: Any = dataclasses.field(default=None, repr=False)
@@ -61,22 +63,16 @@ def verdict(setting: Setting, tolerated: float) -> str:
     """Returns `ACCEPTABLE`, or else the reason why a setting cannot be chosen."""
     if reason := ruled_out(setting):
         return reason
-    if setting.needless_per_month.high <= tolerated:
+    if setting.spurious_per_month.high <= tolerated:
         return ACCEPTABLE
-    return TOO_MANY if setting.needless_per_month.low > tolerated else UNDECIDED
+    return TOO_MANY if setting.spurious_per_month.low > tolerated else UNDECIDED
 
 
-def choose(settings: Iterable[Setting], tolerated: float, *, tie: float = 0.0) -> Setting | None:
-    """Returns the fastest acceptable setting, or None.
-
-    A failover that is slower by at most the share ``tie`` counts as equally fast. The lowest rate
-    wins among those, and the first setting wins among negligible rates.
-    """
-    acceptable = [one for one in settings if verdict(one, tolerated) == ACCEPTABLE]
-    fastest = min((one.failover_ms.value for one in acceptable), default=0)
+def choose(settings: Iterable[Setting], tolerated: float) -> Setting | None:
+    """Returns the fastest acceptable setting, or None. In a tie, the lower rate wins."""
     return min(
-        (one for one in acceptable if one.failover_ms.value <= (1 + tie) * fastest),
-        key=lambda one: max(one.needless_per_month.high, NEGLIGIBLE),
+        (one for one in settings if verdict(one, tolerated) == ACCEPTABLE),
+        key=lambda one: (one.failover_ms.value, max(one.spurious_per_month.high, NEGLIGIBLE)),
         default=None,
     )
 
@@ -111,9 +107,9 @@ def _milliseconds(ms: float) -> str:
 
 
 def _but(best: Setting) -> str:
-    """Returns a clause about two leaders, which even the safest setting may have, or ""."""
+    """Returns a clause about two leaders if 1 % of the trials or more had them, or ""."""
     share = best.split_brain.value if best.split_brain else 0
-    return f", but {100 * share:.3g} % of trials had two leaders" if share > 0 else ""
+    return f", but {100 * share:.3g} % of trials had two leaders" if share >= 0.01 else ""
 
 
 @explained
@@ -123,7 +119,8 @@ class Tradeoff:
 
     Attributes:
         settings: One `Setting` for each point of the sweep, in the same order.
-        tolerated_per_month: The number of needless elections in 30 days that is acceptable.
+        tolerated_per_month: The number of spurious elections in 30 days that is acceptable.
+        tolerated_split_brain: The share of trials with two leaders at once that is acceptable.
         measure: The measure of the failover, such as "agreed_ms".
         statistic: Its statistic, such as "p99".
         sweep: The trials of the failovers.
@@ -132,6 +129,7 @@ class Tradeoff:
 
     settings: tuple[Setting, ...]
     tolerated_per_month: float
+    tolerated_split_brain: float
     measure: str
     statistic: Statistic
     sweep: Sweep
@@ -142,7 +140,7 @@ class Tradeoff:
         """The acceptable setting with the fastest failover, or None if none is acceptable.
 
         A setting is acceptable if it has no objection, its failovers finish, and the upper end of
-        its needless elections is at most `tolerated_per_month`.
+        its spurious elections is at most `tolerated_per_month`.
         """
         return choose(self.settings, self.tolerated_per_month)
 
@@ -164,7 +162,7 @@ class Tradeoff:
 
     def _rate_text(self, setting: Setting) -> str:
         show = functools.partial(rate, floor=negligible(self.tolerated_per_month))
-        found = setting.needless_per_month
+        found = setting.spurious_per_month
         if found.at_most and found.low >= negligible(self.tolerated_per_month):
             return f"{show(found.low)} to {show(found.high)}"
         if found.low <= 0:
@@ -177,7 +175,7 @@ class Tradeoff:
 
     def _answer(self) -> str:
         limit = float(f"{self.tolerated_per_month:.3g}")
-        goal = f"{counted(limit, 'needless election')} a month"
+        goal = f"{counted(limit, 'spurious election')} a month"
         if best := self.best:
             what, unit = plot_text.statistic_of(self.measure, self.statistic)
             return (
@@ -186,14 +184,35 @@ class Tradeoff:
             )
         undecided = self._with_verdict(UNDECIDED)
         if not (rest := undecided or self._with_verdict(TOO_MANY)):
-            return (
-                f"No setting is acceptable, because of {listed(dict.fromkeys(self._verdicts()))}."
-            )
-        closest = min(rest, key=lambda one: one.needless_per_month.high)
+            return f"No setting is acceptable. {self._objections()}"
+        closest = min(reversed(rest), key=lambda one: one.spurious_per_month.high)
+        cause = closest.spurious_per_month.largest_cause
         return (
             f"No setting is {'shown to be ' if undecided else ''}acceptable. The limit is {goal}, "
-            f"and the rate of the closest, {self.label(closest)}, is {self._rate_text(closest)}."
-        )
+            f"and the rate of the closest, {self.label(closest)}, is {self._rate_text(closest)}"
+            f"{f', mostly from {cause}' if cause else ''}. "
+            f"{remedies.for_elections(self._point(closest), cause, self.sweep.points)} "
+            f"{self._objections()}"
+        ).rstrip()
+
+    def _point(self, setting: Setting) -> Point:
+        return self.sweep.points[self.settings.index(setting)]
+
+    def _objections(self) -> str:
+        """Says why settings are ruled out whatever their rate, and what to try."""
+        found = []
+        if ruled := self._with_verdict(TWO_LEADERS):
+            found.append(
+                f"With {counted(len(ruled), 'setting')}, more than "
+                f"{100 * self.tolerated_split_brain:g} % of the trials had two leaders "
+                f"(tolerated_split_brain). {remedies.for_two_leaders(self._point(ruled[-1]))}"
+            )
+        if ruled := self._with_verdict(UNFINISHED):
+            found.append(
+                f"With {counted(len(ruled), 'setting')}, some failovers did not finish. "
+                f"{remedies.for_unfinished(self._point(ruled[-1]))}"
+            )
+        return " ".join(found)
 
     def _remarks(self) -> list[str]:
         """Says what the choice leaves open, and what it rests on."""
@@ -205,19 +224,15 @@ class Tradeoff:
                 found.append(
                     f"Faster, but not shown to be within the limit: {self._named(faster)}."
                 )
-            if len(faster) < len(self._with_verdict(UNDECIDED)):
-                found.append(
-                    "Slower settings were estimated only roughly, so they may be safer than shown."
-                )
             if rivals := [
                 one
                 for one in self._with_verdict(TWO_LEADERS)
                 if one.failover_ms.value < time.value
-                and one.needless_per_month.high <= self.tolerated_per_month
+                and one.spurious_per_month.high <= self.tolerated_per_month
             ]:
                 found.append(
-                    f"Faster and within the limit, but with two leaders more often than the safest "
-                    f"setting: {self._named(rivals)}. More trials detect smaller differences."
+                    f"Faster, but with two leaders in over {100 * self.tolerated_split_brain:g} % "
+                    f"of the trials (tolerated_split_brain): {self._named(rivals)}."
                 )
             others = (one for one in self._with_verdict(ACCEPTABLE) if one is not best)
             if math.isinf(time.high):
@@ -234,7 +249,11 @@ class Tradeoff:
         columns = [[name, *cells] for name, cells in plot_text.value_columns(self.sweep).items()]
         failover = plot_text.with_unit(*plot_text.statistic_of(self.measure, self.statistic))
         columns.append([failover, *(cell(s.failover_ms, _milliseconds) for s in self.settings)])
-        columns.append(["needless a month", *map(self._rate_text, self.settings)])
+        columns.append(["spurious a month", *map(self._rate_text, self.settings)])
+        floor = negligible(self.tolerated_per_month)
+        rates = (one.spurious_per_month for one in self.settings)
+        if any(causes := [(one.high >= floor and one.largest_cause) or "" for one in rates]):
+            columns.append(["largest cause", *causes])
         shares = [one.split_brain for one in self.settings]
         if any(share and share.value > 0 for share in shares):
             cells = (f"{100 * s.value:.3g} %" if s and s.trials else "unknown" for s in shares)
@@ -257,10 +276,10 @@ class Tradeoff:
         return f"<p><b>{html.escape(self._answer())}</b></p><table>{table}</table><p>{remarks}</p>"
 
     def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-        """Draws each setting's failover against its needless elections, and stars the `best`.
+        """Draws each setting's failover against its spurious elections, and stars the `best`.
 
-        Bars are 95% confidence intervals. An arrow marks a bound, or a failover that is too slow
-        for the axis. Settings that no limit would make acceptable are crossed out. In a large grid,
+        Bars are 95% confidence intervals. An arrow marks a bound.
+        Settings that no limit would make acceptable are crossed out. In a large grid,
         colours and symbols replace the labels. Labels for which there is no room are left out.
         A rate that is only known to lie between two bounds is marked at the upper one.
         Negligible rates share a strip at the left, in which the horizontal place means nothing.
@@ -290,7 +309,7 @@ class Tradeoff:
         marks = [
             Mark(
                 one.failover_ms,
-                one.needless_per_month,
+                one.spurious_per_month,
                 label=labels[k],
                 colour=colours[k] if colours else "",
                 shape=shapes[k] if shapes and len(shapes) > _MAX_LABELS else "",
@@ -301,10 +320,10 @@ class Tradeoff:
         ]
         return plot_tradeoff(
             marks,
-            x_label="needless elections a month",
+            x_label="spurious elections a month",
             y_label=plot_text.with_unit(what, unit),
             title=title,
-            caption=f"{plot_text.caption(self.sweep)}; independent losses",
+            caption=plot_text.caption(self.sweep),
             labels_name=plot_text.axes(self.sweep, list(columns)),
             best_name="best" + (_but(best) if best else ""),
             limit=limit,
@@ -317,9 +336,9 @@ class Tradeoff:
     def to_frame(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per setting.
 
-        The columns are the swept parameters, ``failover_ms``, ``needless_per_month``,
-        ``split_brain`` and ``verdict``. Each estimate has columns with ``_low`` and ``_high`` for
-        its interval. ``failover_at_least`` and ``needless_at_most`` mark values that are bounds.
+        The columns are the swept parameters, ``failover_ms``, ``spurious_per_month``,
+        ``split_brain``, ``largest_cause`` and ``verdict``. Each estimate has columns with ``_low``
+        and ``_high`` for its interval. ``failover_at_least`` and ``spurious_at_most`` mark bounds.
         """
         import pandas as pd
 
@@ -328,12 +347,13 @@ class Tradeoff:
             record = dict(one.values)
             for name, unit, found in (
                 ("failover", "_ms", one.failover_ms),
-                ("needless", "_per_month", one.needless_per_month),
+                ("spurious", "_per_month", one.spurious_per_month),
                 ("split_brain", "", one.split_brain),
             ):
                 ends = (found.value, found.low, found.high) if found else (math.nan,) * 3
                 record |= zip((name + e + unit for e in ("", "_low", "_high")), ends, strict=True)
             record["failover_at_least"] = one.failover_ms.at_least
-            record["needless_at_most"] = one.needless_per_month.at_most
+            record["spurious_at_most"] = one.spurious_per_month.at_most
+            record["largest_cause"] = one.spurious_per_month.largest_cause
             records.append({**record, "verdict": said})
         return pd.DataFrame(records)

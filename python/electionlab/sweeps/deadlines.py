@@ -1,4 +1,4 @@
-"""Bounds the needless elections by how often a leader's messages miss their deadlines.
+"""Bounds the spurious elections by how often a leader's messages miss their deadlines.
 
 A protocol declares deadlines within which nothing happens to an idle leader (node/facts.h). The
 probability of missing one follows from the links alone, so the bound needs no simulation. Every

@@ -53,7 +53,8 @@ def missed_causes(
             # Only the protocol knows what a lost message costs, so losses are made common enough
             # to measure it.
             if per_loss is None:
-                per_loss = (estimate(_lossier(work.config, 2 * rare)) - found.value) / (2 * rare)
+                lossier = with_loss(work.config, lambda loss: min(loss + 2 * rare, 1.0))
+                per_loss = (estimate(lossier) - found.value) / (2 * rare)
             chances = [chance for chance in chances if chance * per_loss > found.value / 2]
         if chances:
             names.append(cause.name)
@@ -136,14 +137,14 @@ def chance_of_resends(loss: float, timeout_ms: float, ms: Any) -> Any:
     return loss ** (1 + np.floor(np.log2(1 + ms / timeout_ms)))
 
 
-def _lossier(config: Mapping[str, Any], extra: float) -> dict[str, Any]:
-    """Returns a copy of a configuration in which each link loses ``extra`` more of its messages."""
+def with_loss(config: Mapping[str, Any], change: Callable[[float], float]) -> dict[str, Any]:
+    """Returns a copy of a configuration in which ``change`` is applied to each link's loss."""
 
-    def raised(setting: Any, name: str = "") -> Any:
+    def changed(setting: Any, name: str = "") -> Any:
         if isinstance(setting, dict):
-            return {key: raised(item, key) for key, item in setting.items()}
+            return {key: changed(item, key) for key, item in setting.items()}
         if isinstance(setting, list):
-            return [raised(item) for item in setting]
-        return min(setting + extra, 1.0) if name == "loss_probability" else setting
+            return [changed(item) for item in setting]
+        return change(setting) if name == "loss_probability" else setting
 
-    return dict(raised({**config, "network": {"loss_probability": 0, **config["network"]}}))
+    return dict(changed({**config, "network": {"loss_probability": 0, **config["network"]}}))

@@ -1,4 +1,4 @@
-"""Implements `tradeoff`, which weighs fast failover against needless elections.
+"""Implements `tradeoff`, which weighs fast failover against spurious elections.
 
 It first estimates both roughly at every point. It then works only on the points that could still be
 chosen. What it does next depends only on results, so threads and executors do not change them.
@@ -14,10 +14,15 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.pool import Pool
-from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, partial_result
+from electionlab._util.progress import (
+    CountCallback,
+    count_progress,
+    keep_on_ctrl_c,
+    partial_result,
+    show_status,
+)
 from electionlab._util.text import listed
 from electionlab._util.validation import (
     UsageWarning,
@@ -26,11 +31,12 @@ from electionlab._util.validation import (
     user_stacklevel,
     whole_number,
 )
+from electionlab.cluster.cluster import make_config
 from electionlab.experiments import Experiment
 from electionlab.model.network import Machine, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol
-from electionlab.sweeps import needless, split_brain
+from electionlab.sweeps import silences, split_brain, spurious
 from electionlab.sweeps.choice import (
     ACCEPTABLE,
     TWO_LEADERS,
@@ -49,36 +55,22 @@ from electionlab.sweeps.estimates import (
     difference,
     threshold_of,
 )
-from electionlab.sweeps.points import changing_options, shown
-from electionlab.sweeps.rare_causes import values_named
+from electionlab.sweeps.points import action_list, changing_options, shown
+from electionlab.sweeps.repeated_faults import check_faults
 from electionlab.sweeps.result import FAILOVER_MEASURES, Sweep
 from electionlab.sweeps.run import Precision, requested_measures, sweep, warnings_of
 from electionlab.sweeps.samplers import points_of
+from electionlab.sweeps.spurious import Rate
 
 if TYPE_CHECKING:
     import os
 
 #: Settings whose failovers cannot be told apart get up to this many times the trials.
 _MAX_GROWTH = 16
-#: How many undecided settings are refined together. If one is acceptable, slower ones are not.
+#: How many contenders get a long count together. If one is acceptable, slower ones get none.
 _BATCH = 4
 _ROUGH_TRIALS = 6000
-_UNKNOWN = Estimate(math.nan, 0.0, math.inf, 0, 0)
-_INDEPENDENT = (
-    "The rates are those of an idle cluster whose messages are lost and delayed independently. "
-    "Outages of a link, pauses of a node and load add to them."
-)
-_IDLE_DISK = (
-    "An idle cluster writes little or nothing, so the rates do not show what the disk costs under "
-    "load. electionlab.advise estimates that for named products."
-)
-_MEASURED = (
-    "A month has rarer delays than most measurements. Samples are taken to have no longer delay "
-    "than their longest, and histograms and percentiles to have a log-normal tail."
-)
-_FAULTS = (
-    "faults apply only to the failovers, so the needless elections that they cause are missing"
-)
+_UNKNOWN = Rate(math.nan, 0.0, math.inf, 0, 0)
 
 
 @explained
@@ -87,6 +79,7 @@ def tradeoff(
     over: Mapping[str, Any] | Sequence[Mapping[str, Any]] = (),
     *,
     tolerated_per_month: float = 1.0,
+    tolerated_split_brain: float = 0.1,
     statistic: Statistic = "p99",
     measure: str | None = None,
     experiment: Experiment | Callable[..., Experiment] | None = None,
@@ -101,7 +94,7 @@ def tradeoff(
     measures: Sequence[str] | None = None,
     common_random_numbers: bool = False,
     until: Precision | None = None,
-    max_trials: int = 50_000,
+    max_trials: int | None = None,
     count_events: int | None = None,
     threads: int = 0,
     executor: Any = None,
@@ -109,27 +102,28 @@ def tradeoff(
     resume: bool = False,
     progress: bool | CountCallback | None = None,
 ) -> Tradeoff:
-    """Finds the setting with the fastest failover among those with few enough needless elections.
+    """Finds the setting with the fastest failover among those with few enough spurious elections.
 
-    It runs a `sweep` for the failovers, and estimates `needless_elections` at each point. A setting
+    It runs a `sweep` for the failovers, and estimates `spurious_elections` at each point. A setting
     is acceptable if the upper end of its rate is within the limit, all of its failovers finish, and
-    it has two leaders no more often than the safest point, within noise. A setting that cannot be
-    chosen may have a wide interval or only a bound. The rates are those of an idle cluster with
-    independent losses.
+    few enough of them have two leaders at once. A setting that cannot be chosen may have a wide
+    interval or only a bound. The rates include loss, delays and ``faults``, but no client's writes.
 
     Args:
         protocol: As for `sweep`. It must replace a leader that has gone silent.
         over: The settings to choose from, as for `sweep`.
-        tolerated_per_month: How many needless elections in 30 days you accept; above 0.
+        tolerated_per_month: How many spurious elections in 30 days you accept; above 0.
+        tolerated_split_brain: The share of trials that may have two leaders at once, from 0 to 1.
         statistic: The statistic of the failover, such as "median", "mean", "p99.9" or a function.
         measure: The time that counts as the failover. By default it is the time that the
             experiment waits for, which is usually "agreed_ms", or the last stage in ``measures``.
         experiment: As for `sweep`. Its ``warm_up_ms`` also applies to the rates.
-        network: As for `sweep`.
+        network: As for `sweep`. Most real systems need ``transport="tcp"``.
         machine: As for `sweep`.
         machines: As for `sweep`.
         options: As for `sweep`.
-        faults: As for `sweep`. They apply only to the failovers.
+        faults: Repeated pauses and outages, as for `spurious_elections`, or a function that
+            returns them. They also strike during the failovers.
         trials: The number of failovers at each point. Acceptable settings that cannot be told from
             the fastest get up to 16 times as many, unless ``until`` is given.
         first_trial: As for `sweep`.
@@ -137,7 +131,8 @@ def tradeoff(
         measures: The measures to keep in the result's ``sweep``, by default all.
         common_random_numbers: As for `sweep`.
         until: As for `sweep`.
-        max_trials: As for `needless_elections`, at a point on which the choice depends.
+        max_trials: As for `spurious_elections`, at a point whose rate is near the limit. The
+            default is 50,000, or 10,000 with code in Python.
         count_events: Likewise. The default is 100 million, or a million with code in Python.
         threads: As for `sweep`.
         executor: As for `sweep`. It also estimates the rates. After Ctrl-C, a remote worker
@@ -154,7 +149,8 @@ def tradeoff(
         KeyboardInterrupt: Ctrl-C was pressed. `electionlab.partial_result` has what was finished.
 
     Warns:
-        UsageWarning: Some trials violated an invariant, or ``faults`` were given.
+        UsageWarning: Some trials violated an invariant, or a product that uses TCP meets loss
+            without it.
 
     Example:
         >>> import electionlab as el
@@ -164,14 +160,19 @@ def tradeoff(
         {'election_timeout_ms': (300, 450)}
     """
     limit = real_number("tolerated_per_month", tolerated_per_month, above=0)
+    two_leaders = real_number("tolerated_split_brain", tolerated_split_brain, at_least=0, at_most=1)
     check_statistic(statistic)
     if threshold_of(statistic) is not None:
         raise ValueError(f"statistic={statistic!r}: must give a time, as 'p99' or 'mean' does")
     if measure is not None and not (isinstance(measure, str) and measure.endswith("_ms")):
         raise ValueError(f"measure={measure!r}: must name a time, such as 'elected_ms'")
     if count_events is not None:
-        count_events = whole_number("count_events", count_events, 0, needless.MAX_COUNT_EVENTS)
-    max_trials = whole_number("max_trials", max_trials, 1000, 10**9)
+        count_events = whole_number("count_events", count_events, 0, silences.MAX_COUNT_EVENTS)
+    if max_trials is not None:
+        max_trials = whole_number("max_trials", max_trials, 1000, 10**9)
+    if not callable(faults):
+        faults = action_list(faults)
+        check_faults(make_config(actions=faults, seed=0)["actions"])
     if measures is not None:
         measures = requested_measures(measures, None)
         measure = measure or _failover_measure(measures)
@@ -184,7 +185,7 @@ def tradeoff(
         machine=machine,
         machines=machines,
         options=options,
-        faults=list(faults) if isinstance(faults, Iterator) else faults,
+        faults=faults,
         seed=seed,
         measures=measures,
         common_random_numbers=common_random_numbers,
@@ -194,11 +195,17 @@ def tradeoff(
         save=save,
     )
     with count_progress(progress, "estimate") as on_progress:
-        search = _Search(limit, statistic, measure, max_trials, count_events, on_progress)
+        search = _Search(
+            limit, two_leaders, statistic, measure, max_trials, count_events, on_progress
+        )
         with keep_on_ctrl_c(search.so_far):
             search.start(
                 partial(run_sweep, trials=trials, first_trial=first_trial, resume=resume), over
             )
+            jobs = [search.job(point, rough=False) for point in range(len(search.sweep))]
+            spurious.check_model([idle for idle, _ in jobs])
+            if progress is not False:
+                spurious.state_cost(jobs)
             with contextlib.closing(Pool[int](executor, threads)) as pool:
                 search.estimate_rates(pool, range(len(search.sweep)))
                 while True:
@@ -210,7 +217,7 @@ def tradeoff(
                         )
                     else:
                         break
-    for warning in filter(None, [search.sweep._violation_warning(), _FAULTS * search.has_faults]):
+    if warning := search.sweep._violation_warning():
         warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
     # Bad settings are expected here, so what `sweep` would warn of is only noted.
     return search.result(*(f"{s[0].upper()}{s[1:]}." for s in warnings_of(search.sweep, until)))
@@ -232,14 +239,15 @@ class _Search:
     """The estimates so far, and the steps that improve them. A point is an index of ``sweep``."""
 
     limit: float
+    split_brain_limit: float
     statistic: Statistic
     measure: str | None
-    max_trials: int
+    max_trials: int | None
     count_events: int | None
     on_progress: CountCallback
     sweep: Sweep = dataclasses.field(init=False)
     failovers: list[Estimate] = dataclasses.field(default_factory=list)
-    rates: dict[int, Estimate] = dataclasses.field(default_factory=dict)
+    rates: dict[int, Rate] = dataclasses.field(default_factory=dict)
     refined: set[int] = dataclasses.field(default_factory=set)
     finished: int = 0
 
@@ -282,62 +290,66 @@ class _Search:
 
     def estimate_rates(self, pool: Pool[int], points: Sequence[int]) -> None:
         """Estimates the rates of some points, roughly at first and thoroughly the second time."""
-        waiting, planned, stop = list(points), self.finished + len(points), _core.StopFlag()
+        waiting, planned, job = list(points), self.finished + len(points), silences.Job()
+        contenders = self._contenders(UNDECIDED, ACCEPTABLE)
         threads = math.ceil(pool.slots / len(points)) if pool.is_local else 1
-        where = (threads, stop) if pool.shares_memory else (threads,)
+        where = (threads, job) if pool.shares_memory else (threads,)
         errors = []
         try:
             while waiting or pool.busy:
                 while waiting and pool.busy < pool.slots:
                     point = waiting.pop(0)
-                    pool.submit(point, needless.estimate_rate, *self._job(point), *where)
+                    rough = self.rates.get(point)
+                    # Only a rate on which the choice depends is worth a long count.
+                    matters = point in contenders and bool(rough and rough.high >= self.limit / 2)
+                    work = self.job(point, rough=rough is None, counts_long=matters)
+                    pool.submit(point, spurious.estimate_rate, *work, *where)
                 if ended := pool.next(POLL_S):
                     point, future = ended
                     if point in self.rates:
                         self.refined.add(point)
                     try:
                         self.rates[point] = future.result()
-                    except needless.NoLeaderError as error:
+                    except silences.NoLeaderError as error:
                         self.rates[point] = dataclasses.replace(_UNKNOWN, warning=f"{error}.")
                         errors.append(error)
                     self.finished += 1
                 self.on_progress(self.finished, planned)
+                show_status(f"{job.trials:,} trials" if job.trials else "")
         finally:
-            stop.set()
+            job.stop.set()
         if len(errors) == len(self.sweep) and not any(one.censored for one in self.failovers):
             raise errors[0]
 
-    def _job(self, number: int) -> tuple[needless.IdleCluster, needless.Effort]:
-        point, rough = self.sweep.points[number], self.rates.get(number)
+    def job(
+        self, number: int, *, rough: bool, counts_long: bool = False
+    ) -> tuple[silences.IdleCluster, silences.Effort]:
+        """Returns the arguments for the first or the second estimate of a point's rate."""
+        point = self.sweep.points[number]
         assert point.work is not None
         assert point.protocol is not None
-        usual = needless.events_per_second(point.protocol)
+        usual = silences.events_per_second(point.protocol)
         events = 10 * usual if self.count_events is None else self.count_events
-        error, trials, seed = 0.03, self.max_trials, point.seed
-        if rough is None:
+        error, seed = 0.03, point.seed
+        trials = spurious.max_trials_of(point.protocol, self.max_trials, 50_000)
+        if rough:
             # The second estimate has other random numbers, because a choice favours lucky ones.
-            error, trials, seed = 0.3, min(trials, _ROUGH_TRIALS), seed ^ 1
+            error, seed = 0.3, seed ^ 1
+            trials = min(trials, spurious.max_trials_of(point.protocol, None, _ROUGH_TRIALS))
             events = min(events, usual // 10)
-        elif rough.high < self.limit / 2:
+        elif not counts_long:
             events = min(events, usual)
-        config = {**point.work.config, "seed": seed, "actions": []}
+        config = {**point.work.config, "seed": seed}
         # In an idle cluster, all machines have long been switched on.
         config["every_node"] = config["every_node"] | {"start_ms": 0}
         config["nodes"] = [n | {"config": n["config"] | {"start_ms": 0}} for n in config["nodes"]]
-        idle = needless.IdleCluster(point.protocol, config, point.warm_up_ms)
-        return idle, needless.Effort(events, error, trials, limit=self.limit)
-
-    def _comparable_shares(self) -> list[Estimate]:
-        """Returns the shares with two leaders, except where electing nobody keeps them low."""
-        return [
-            share if math.isfinite(failover.value) and not failover.censored else _UNKNOWN
-            for share, failover in zip(split_brain.shares(self.sweep), self.failovers, strict=True)
-        ]
+        idle = silences.IdleCluster(point.protocol, config, point.warm_up_ms)
+        return idle, silences.Effort(events, error, trials, limit=self.limit)
 
     def settings(self) -> list[Setting]:
         """Returns what is known of each point."""
         shares = split_brain.shares(self.sweep)
-        worse = split_brain.worse_than_safest(self._comparable_shares())
+        worse = [share.value > self.split_brain_limit for share in shares]
         return [
             Setting(
                 point.values,
@@ -363,37 +375,37 @@ class _Search:
         return sorted(found, key=lambda point: self.failovers[point].value)
 
     def undecided(self) -> list[int]:
-        """Returns the next points whose rate is still rough, although the choice depends on it."""
+        """Returns the next points whose rate needs a second estimate, the contenders first."""
         points = [*self._contenders(UNDECIDED), *self._contenders(ACCEPTABLE)[:1]]
-        return [point for point in points if point not in self.refined][:_BATCH]
+        if first := [point for point in points if point not in self.refined]:
+            return first[:_BATCH]
+        verdicts = enumerate(verdict(one, self.limit) for one in self.settings())
+        return [
+            point for point, said in verdicts if said == UNDECIDED and point not in self.refined
+        ]
 
     def tied(self, most_trials: int) -> list[int]:
-        """Returns the next points that need more failovers, to tell which is faster or safer."""
+        """Returns the next points that need more failovers, to tell which is faster."""
         points = self._contenders(ACCEPTABLE)
-        shares = self._comparable_shares()
-        known = (point for point, share in enumerate(shares) if share.trials)
-        safest = min(known, key=lambda point: (shares[point].value, shares[point].high), default=0)
-        if points and shares[points[0]].value > 2 * shares[safest].value:
-            points.append(safest)
         trials = {point: self.sweep.trials[point] for point in points}
         fewest = min(trials.values()) if len(trials) > 1 else 0
         return [point for point, count in trials.items() if count == fewest < most_trials]
-
-    @property
-    def has_faults(self) -> bool:
-        """Whether some point has actions, which its rate leaves out."""
-        return any(point.definition["config"]["actions"] for point in self.sweep.points)
 
     def result(self, *notes: str) -> Tradeoff:
         """Returns the answer, with the reasons for care that bear on the choice."""
         assert self.measure is not None
         found = Tradeoff(
-            tuple(self.settings()), self.limit, self.measure, self.statistic, self.sweep
+            tuple(self.settings()),
+            self.limit,
+            self.split_brain_limit,
+            self.measure,
+            self.statistic,
+            self.sweep,
         )
         for point in self._contenders(UNDECIDED)[:1]:
             setting = found.settings[point]
             why = (
-                setting.needless_per_month.warning or "The rate is too close to the limit to tell."
+                setting.spurious_per_month.warning or "The rate is too close to the limit to tell."
             )
             notes += (f"At {found.label(setting)}: {why}",) if point in self.rates else ()
         if best := found.best:
@@ -415,13 +427,9 @@ class _Search:
         configs = [point.definition["config"] for point in self.sweep.points]
         if any(config["network"] != configs[0]["network"] for config in configs):
             yield "The network is chosen too. For the best setting on each, make one call for each."
-        if self.has_faults:
-            yield f"The {_FAULTS}."
-        if any(values_named(configs, "write_delay_ms")):
-            yield _IDLE_DISK
-        if any(kind in ("empirical", "percentiles") for kind in values_named(configs, "kind")):
-            yield _MEASURED
-        yield _INDEPENDENT
+        yield from dict.fromkeys(
+            note for _, rate in sorted(self.rates.items()) for note in rate.notes
+        )
 
     def so_far(self) -> Any:
         """Returns the result after Ctrl-C. Until all points have failovers, it is a `Sweep`."""

@@ -141,27 +141,37 @@ TEST_CASE("measures: a replaced leader that resumes is no leader change until it
     t.set_view(20, 3, Role::paused, 3, newer / 2);
     t.set_view(30, 2, Role::leader, 2, newer);
     CHECK(t.monitor.measures().leader_changes == 1);
-    CHECK(t.monitor.measures().false_elections == 1);
+    CHECK(t.monitor.measures().spurious_elections == 0);
     t.set_view(40, 3, Role::leader, 3, newer / 2);
+    CHECK(t.monitor.measures().spurious_elections == 1);
     CHECK(t.monitor.measures().leader_changes == 1);
     if (newer == 0) {  // as in Bully, the successor steps down
         t.set_view(50, 2, Role::follower, 3, 0);
         CHECK(t.monitor.measures().leader_changes == 2);
-        CHECK(t.monitor.measures().false_elections == 1);
+        CHECK(t.monitor.measures().spurious_elections == 1);
     } else {
         t.set_view(50, 2, Role::down, no_node, 0);  // the remaining leader has an old epoch
         CHECK(t.monitor.measures().leader_changes == 1);
     }
 }
 
-TEST_CASE("measures: an election counts as false if the leader neither crashed nor resigned",
+TEST_CASE("measures: an election is spurious if the leader neither crashed nor resigned",
           "[sim][measures]") {
     ManualMonitor t(3);
     t.all_start();
     t.set_view(10, 1, Role::leader, 1, 1);
     std::int64_t expected = 0;
     SECTION("it crashed") { t.set_view(20, 1, Role::down, no_node, 0); }
-    SECTION("it stepped down") { t.set_view(20, 1, Role::follower, no_node, 1); }
+    SECTION("it handed over") { t.monitor.on_handover(); }
+    SECTION("it resigned") {
+        t.monitor.on_request(1, Instant{} + ms(20));
+        t.set_view(20, 1, Role::follower, no_node, 1);
+    }
+    SECTION("it stepped down long after a request") {
+        t.monitor.on_request(1, Instant{} + ms(10));
+        t.set_view(20, 1, Role::follower, no_node, 1);
+        expected = 1;
+    }
     SECTION("it is still acting") { expected = 1; }
     SECTION("it saw a newer term") {
         t.set_view(20, 1, Role::follower, no_node, 2);
@@ -169,7 +179,7 @@ TEST_CASE("measures: an election counts as false if the leader neither crashed n
     }
     t.set_view(30, 2, Role::leader, 2, 2);
     CHECK(t.monitor.measures().leader_changes == 1);
-    CHECK(t.monitor.measures().false_elections == expected);
+    CHECK(t.monitor.measures().spurious_elections == expected);
 }
 
 TEST_CASE("measures: a paused leader does not count as acting until it resumes",

@@ -42,7 +42,7 @@ def test_resuming_a_replaced_leader_is_not_a_leader_change() -> None:
         cluster.pause("leader", resume_after_ms=3000)
         cluster.run_for(10_000)
     assert cluster.metrics["leader_changes"] == 10
-    assert cluster.metrics["false_elections"] == 10
+    assert cluster.metrics["spurious_elections"] == 10
 
 
 def test_a_leader_that_receives_nothing_does_not_count_as_connected() -> None:

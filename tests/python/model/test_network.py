@@ -197,7 +197,7 @@ def test_a_bad_table_is_refused_with_the_place(given: dict[str, Any], place: str
         el.Network(**given)
 
 
-@pytest.mark.parametrize("use", [el.Cluster, el.sweep, el.sweeps.needless_elections])
+@pytest.mark.parametrize("use", [el.Cluster, el.sweep, el.sweeps.spurious_elections])
 @pytest.mark.parametrize(
     ("protocol", "place"),
     [

@@ -1,4 +1,4 @@
-"""The bound of the needless elections that follows from a protocol's deadlines."""
+"""The bound of the spurious elections that follows from a protocol's deadlines."""
 
 from __future__ import annotations
 
@@ -9,9 +9,8 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab import _core
 from electionlab.cluster.cluster import make_config
-from electionlab.sweeps import intervals, needless
+from electionlab.sweeps import intervals, silences
 from electionlab.sweeps.deadlines import MONTH_MS
 from tests.support import ROOT
 
@@ -29,10 +28,10 @@ DECLARING = {
 
 
 def bound(protocol: Any, **setup: Any) -> float:
-    idle = needless.IdleCluster(protocol, make_config(**setup, seed=0))
-    leaders, _ = needless._usual_leaders(idle)
-    samplers = [needless._Sampler(idle, node, map, _core.StopFlag()) for node in leaders]
-    return needless._deadline_bound(idle, samplers)
+    idle = silences.IdleCluster(protocol, make_config(**setup, seed=0))
+    leaders = silences.usual_leaders(idle)
+    samplers = [silences.Sampler(idle, node, map, silences.Job()) for node in leaders]
+    return silences.deadline_bound(idle, samplers)
 
 
 def counted_at_least(protocol: Any, events: int, **setup: Any) -> float:
@@ -47,7 +46,7 @@ def counted_at_least(protocol: Any, events: int, **setup: Any) -> float:
 
 @pytest.mark.parametrize("name", FAMILIES)
 def test_a_network_that_cannot_miss_a_deadline_has_a_rate_of_zero(name: str) -> None:
-    rate = el.sweeps.needless_elections(FAMILIES[name], count_events=10**5)
+    rate = el.sweeps.spurious_elections(FAMILIES[name], count_events=10**5)
     assert (rate.high, rate.warning, rate.at_most) == (0, None, False)
 
 
@@ -172,7 +171,7 @@ def test_it_takes_the_declared_number_of_silent_links_to_depose_a_leader(
 )
 def test_the_bound_for_several_silent_links_is_above_the_sampled_rate(network: el.Network) -> None:
     raft = el.Raft(3, election_timeout_ms=(210, 260), pre_vote=True)
-    sampled = el.sweeps.needless_elections(raft, network, count_events=0, relative_error=0.2)
+    sampled = el.sweeps.spurious_elections(raft, network, count_events=0, relative_error=0.2)
     with_pre_vote, without = (
         bound(each, network=network) for each in (raft, raft.replace(pre_vote=False))
     )

@@ -54,7 +54,7 @@ def test_a_quantile_beyond_the_sample_is_open() -> None:
 
 def test_a_count_that_was_never_seen_has_an_upper_limit_above_zero() -> None:
     result = raft(experiment=QUIET, trials=100)
-    figure = warned(result, "false_elections", "mean", says="all 100 trials gave 0")
+    figure = warned(result, "spurious_elections", "mean", says="all 100 trials gave 0")
     assert (figure.value, figure.low) == (0, 0)
     assert figure.high == pytest.approx(intervals.of_count(0)[1] / 100)
     assert warned(result, "split_brain_ms", "mean", says="gave 0").high == math.inf
@@ -78,7 +78,7 @@ def test_a_function_that_sees_no_event_or_only_the_extreme_is_not_trusted() -> N
 
 @pytest.mark.parametrize("statistic", ["p99.99", "mean", "median", "share"])
 def test_precision_does_not_stop_on_what_it_has_not_seen(statistic: str) -> None:
-    measure = "agreed_ms" if statistic == "p99.99" else "false_elections"
+    measure = "agreed_ms" if statistic == "p99.99" else "spurious_elections"
     until = Precision(measure, statistic, 0.5, max_trials=400)
     with pytest.warns(UsageWarning, match="not reached.*max_trials"):
         assert raft(trials=100, until=until).trials == (400,)

@@ -13,7 +13,7 @@ import pytest
 
 import electionlab as el
 from electionlab.sweeps import tradeoff
-from tests.python.sweeps.test_needless import LOSSY, by_formula
+from tests.python.sweeps.test_spurious import LOSSY, by_formula
 from tests.support import ROOT
 from tests.waiting import ctrl_c_after, ctrl_c_raises
 
@@ -31,9 +31,9 @@ def test_the_marked_range_is_the_shortest_that_the_formula_allows() -> None:
     assert by_formula(3, 270, 370, 0.02) < 1 < by_formula(3, 170, 270, 0.02)
     assert result.best is best
     assert best.protocol == el.Raft(3, election_timeout_ms=(270, 370))
-    assert hasty.needless_per_month.low > 1
-    assert slow.needless_per_month.at_most
-    assert slow.needless_per_month.trials < 10
+    assert hasty.spurious_per_month.low > 1
+    assert slow.spurious_per_month.at_most
+    assert slow.spurious_per_month.trials < 10
 
 
 @pytest.mark.slow
@@ -48,28 +48,50 @@ def test_a_faster_setting_with_two_leaders_is_not_marked() -> None:
     )
     fast, safe = result.settings
     assert fast.failover_ms.high < safe.failover_ms.low
-    assert fast.needless_per_month.high == 0
+    assert fast.spurious_per_month.high == 0
     assert result.best is safe
 
 
-def test_a_few_trials_with_two_leaders_are_looked_into() -> None:
-    over = {"answer_timeout_ms": [20, 60]}
-    network = el.Network(one_way_delay_ms=(5, 10.2))
-    few = el.sweep(el.Bully(3), over, network=network, trials=400)
-    assert 0 < few.estimate("split_brain_ms", "share", point=0).value < 0.012
-    result = tradeoff(el.Bully(3), over, network=network, **CHEAP)
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_two_leaders_are_held_against_the_limit_and_not_against_other_settings() -> None:
+    how = {
+        "over": {"leader_timeout_ms": [500, 1000]},
+        "network": el.Network(round_trip_ms=(80, 120)),
+        **CHEAP,
+    }
+    result = tradeoff(el.Bully(5), **how)
+    assert result.best is None
+    assert "answer_timeout_ms" in str(result)
+    assert tradeoff(el.Bully(5), tolerated_split_brain=1, **how).best
+
+
+def test_pauses_rule_out_a_timeout_that_the_network_allows() -> None:
+    pauses = el.actions.at_random(
+        el.actions.pause("random"), every_ms=10**7, repair_after_ms=(400, 500)
+    )
+    result = tradeoff(el.Raft(3), ranges(270, 900), faults=[pauses], **CHEAP)
     assert result.best is result.settings[1]
+    assert result.settings[0].spurious_per_month.value == pytest.approx(259.2 / 3, rel=0.4)
+    assert result.to_frame()["largest_cause"][0] == "pauses"
+
+
+@pytest.mark.slow
+def test_a_range_that_is_safer_than_the_best_is_shown_to_be_acceptable() -> None:
+    result = tradeoff(el.Raft(5), {"election_timeout_ms": [(250, 400), (250, 650)]}, network=LOSSY)
+    assert list(result.to_frame()["verdict"]) == ["best", "acceptable"]
+
+
+def test_the_option_that_keeps_every_lease_fragile_is_named_and_all_leases_are_drawn() -> None:
+    over = {"lease_ttl_ms": [100, 150, 200, 300, 3000]}
+    result = tradeoff(el.Lease(3), over, network=LOSSY, **CHEAP)
+    assert result.best is None
+    assert "renew_interval_ms" in result._answer()
+    assert result.plot().get_ylim()[1] > result.settings[-1].failover_ms.value
 
 
 def test_a_number_in_place_of_a_random_timeout_is_pointed_out() -> None:
     with pytest.warns(el.types.UsageWarning, match="from_settings"):
         el.sweep(el.presets["etcd"].make(3), {"election_timeout_ms": [1000]}, trials=2)
-
-
-def test_a_point_that_never_fails_over_is_not_the_safest() -> None:
-    split = el.experiments.partition(lasting_ms=1000)
-    result = tradeoff(el.Raft(3), ranges(150, 3000), experiment=split, **CHEAP)
-    assert result.best is result.settings[0]
 
 
 def test_the_kept_measure_is_ranked_and_machines_may_start_late() -> None:
@@ -120,8 +142,8 @@ def test_ctrl_c_keeps_the_finished_estimates() -> None:
     with ctrl_c_raises(), pytest.raises(KeyboardInterrupt):
         tradeoff(el.Raft(3), ranges(150, 300), threads=1, progress=press, **CHEAP)
     done, missing = el.partial_result().settings
-    assert done.needless_per_month.high == 0
-    assert missing.needless_per_month.trials == 0
+    assert done.spurious_per_month.high == 0
+    assert missing.spurious_per_month.trials == 0
     assert repr(el.partial_result())
 
 
@@ -143,13 +165,7 @@ def test_the_best_setting_gets_a_rate_although_its_bound_is_just_within_the_limi
     for seed in (1, 2, 6):
         best = tradeoff(el.Raft(3), over, network=LOSSY, seed=seed, trials=400).best
         assert best
-        assert best.needless_per_month.high < 10 * by_formula(3, 300, 600, 0.02)
-
-
-def test_faults_are_not_left_out_of_the_rate_in_silence() -> None:
-    pauses = el.actions.at_random(el.actions.pause("follower"), every_ms=10**7, repair_after_ms=500)
-    with pytest.warns(el.types.UsageWarning, match="faults"):
-        tradeoff(el.Raft(3), faults=[pauses], **CHEAP)
+        assert best.spurious_per_month.high < 10 * by_formula(3, 300, 600, 0.02)
 
 
 @pytest.mark.parametrize(
@@ -157,6 +173,9 @@ def test_faults_are_not_left_out_of_the_rate_in_silence() -> None:
     [
         ({"protocol": el.ChangRoberts(3)}, "protocol=.*heartbeats"),
         ({"tolerated_per_month": 0}, "tolerated_per_month=0"),
+        ({"tolerated_split_brain": 10}, "tolerated_split_brain=10"),
+        ({"faults": [el.actions.crash(2)]}, "faults=crash"),
+        ({"faults": lambda: [el.actions.cut(2, 3)]}, "faults=cut"),
         ({"statistic": "share"}, "statistic='share'"),
         ({"measure": "messages"}, "measure='messages'"),
         ({"measure": "agred_ms"}, "agreed_ms"),

@@ -161,6 +161,7 @@ About Zab::about() {
         .weaknesses = "needs a majority; may wait a long time for a vote, because retries back off",
         .epochs = true,
         .majority = true,
+        .uses_tcp = true,
         .workload = true,
         .family = "zab",
         .summary = "Each node votes for the node with the newest data. A majority must agree."};

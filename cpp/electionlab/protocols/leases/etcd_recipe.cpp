@@ -65,6 +65,7 @@ About EtcdRecipe::about() {
             "its end",
         .clock = "monotonic",
         .epochs = true,
+        .uses_tcp = true,
         .workload = true,
         .summary = "Each node writes a key with a lease. The oldest key leads."};
 }

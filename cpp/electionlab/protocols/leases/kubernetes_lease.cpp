@@ -119,6 +119,7 @@ About KubernetesLease::about() {
             "leader",
         .clock = "monotonic",
         .epochs = true,
+        .uses_tcp = true,
         .workload = true,
         .family = "kubernetes",
         .summary = "The leader's name is stored in one record. The leader must renew it in time."};

@@ -72,6 +72,7 @@ About ZkLock::about() {
             .epochs = true,
             .max_nodes = 1000,
             .reply_timer = "silence",
+            .uses_tcp = true,
             .workload = true,
             .summary = "Each node tries to create the same entry, a znode. The first one leads."};
 }

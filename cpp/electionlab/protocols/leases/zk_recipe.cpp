@@ -98,6 +98,7 @@ About ZkRecipe::about() {
             .epochs = true,
             .max_nodes = 1000,
             .reply_timer = "silence",
+            .uses_tcp = true,
             .workload = true,
             .summary = "Each node creates a numbered entry, a znode. The smallest number leads."};
 }

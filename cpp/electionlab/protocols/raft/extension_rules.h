@@ -634,6 +634,7 @@ struct RaftExtensions : RaftMessages {
                                 from);
         }
         effects.note("[takes_over] runs for election to take over from node {leader:node}", from);
+        effects.accept_handover();
         cancel_pre_vote(s, effects);
         Election::become_candidate(s, ctx, effects, /*by_transfer=*/true);
     }

@@ -89,7 +89,7 @@ def trial(
         "led_share": 1 - metrics["no_leader_ms"] / elapsed_ms,
         "connected_share": math.nan if unconnected_ms is None else 1 - unconnected_ms / elapsed_ms,
         "changes": metrics["leader_changes"],
-        "false_elections": metrics["false_elections"],
+        "spurious_elections": metrics["spurious_elections"],
         "sent_per_s": metrics["messages"]["sent"] / (elapsed_ms / 1000),
         **{f"led_{node}": count for node, count in enumerate(led, 1)},
     }
@@ -130,7 +130,7 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
         ("fault tolerance", "time_led_with_a_quorum"): with_quorum,
         ("fault tolerance", "time_in_agreement"): bounded_mean(found["agreed_share"], 1),
         ("stability", "leader_changes_per_h"): rate(found["changes"], hours),
-        ("stability", "false_elections_per_h"): rate(found["false_elections"], hours),
+        ("stability", "spurious_elections_per_h"): rate(found["spurious_elections"], hours),
         ("fairness", "jain_index"): Estimate(_jain_index(led), math.nan, math.nan, runs, 0),
         ("performance", "messages_per_s"): estimate_column(found, "sent_per_s", "mean"),
     }

@@ -1,4 +1,4 @@
-"""Estimates how often a cluster elects a leader although none has crashed.
+"""Estimates the spurious elections that lost and late messages cause.
 
 Frequent elections are counted. Rare ones are estimated by adaptive importance sampling: the engine
 forces links to be silent, and weights each election by how unlikely its silences were. This module
@@ -9,32 +9,18 @@ from __future__ import annotations
 
 import dataclasses
 import math
-import warnings
 from collections.abc import Callable, Mapping, Sequence
-from concurrent import futures
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from electionlab import _core
-from electionlab._util import system
-from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.progress import keep_on_ctrl_c
-from electionlab._util.validation import (
-    UsageWarning,
-    milliseconds,
-    real_number,
-    user_stacklevel,
-    whole_number,
-)
 from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.experiments import engine_protocol, nodes_differ
-from electionlab.model.network import Link, Machine, Network
-from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
+from electionlab.model.network import Link, Network
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy, with_named_policy
+from electionlab.protocols.catalog import Protocol, own_policy, with_named_policy
 from electionlab.sweeps import intervals
 from electionlab.sweeps.deadlines import MONTH_MS, Traffic, missed_deadlines
 from electionlab.sweeps.estimates import Array, Estimate
@@ -50,7 +36,7 @@ _EXPLORING_SHARE = 0.4
 #: The first rounds only learn. Their weights vary too much to be worth keeping.
 _LEARNING_ROUNDS = 4
 #: Below this effective number of elections, the variance of the weights is itself too uncertain.
-_MIN_EFFECTIVE_ELECTIONS = 30
+ENOUGH_ELECTIONS = 30
 #: Counting uses at least this many independent runs, whose spread gives its interval.
 _COUNTED_RUNS = 6
 #: The engine takes times of up to 1e9 ms, and a run needs room for its warm-up.
@@ -70,108 +56,20 @@ class NoLeaderError(ValueError):
     """The cluster has no leader that a silence could depose, so it has no rate."""
 
 
-@explained
-def needless_elections(
-    protocol: Protocol | UserProtocol,
-    network: Network | None = None,
-    *,
-    machine: Machine | None = None,
-    machines: Mapping[Any, Machine] | None = None,
-    options: OptionsByNode | None = None,
-    leader: Label | None = None,
-    warm_up_ms: float | None = None,
-    relative_error: float = 0.05,
-    max_trials: int = 100_000,
-    count_events: int | None = None,
-    seed: int = 0,
-) -> Estimate:
-    """Estimates the needless elections in a month of 30 days, even if they are too rare to count.
-
-    An election is needless if a node wins it although the previous leader has not crashed. These
-    are the ``false_elections``, and also the elections that the old leader wins again or that
-    follow after it has stepped down by itself, as it does with CheckQuorum or a lease. A PreVote
-    that fails elects nobody, so it does not count.
-
-    It counts the elections of a few long runs first. If they are too few, it estimates the rate of
-    a new leader. That is the rate of a month only if all terms are alike. If links or nodes differ,
-    or nodes keep their random timeouts as in etcd, fragile terms end soon and stable ones last.
-    The result is then an upper bound. To add faults such as pauses, sweep `experiments.schedule`.
-
-    The upper end never exceeds what follows from the deadlines that the protocol declares for its
-    heartbeats. If the links cannot miss these, the rate is exactly 0. Losses and delays are
-    independent from message to message. To choose between settings, use `tradeoff`.
-
-    Args:
-        protocol: Any protocol in which a leader that is cut off loses its role or gets a rival.
-        network: The links, as for `Cluster`.
-        machine: The disks, processors and timers, as for `Cluster`.
-        machines: The machines of particular nodes, as for `Cluster`.
-        options: The options of particular nodes, as for `Cluster`.
-        leader: The node that leads at first. By default the runs take turns.
-        warm_up_ms: How long the leader has led before. A timeout policy that learns needs it.
-        relative_error: Stop when the standard error is at most this share of the estimate.
-        max_trials: Stop after about this many short simulations. At least 1,000.
-        count_events: About how many events the long runs may simulate together. The default is 10
-            million, or 100,000 with code in Python. With 0, nothing is counted.
-        seed: The same seed gives the same result.
-
-    Returns:
-        The elections in a month, with a 95 % interval. An upper bound has ``at_most``.
-
-    Warns:
-        UsageWarning: The result is only a bound, too few elections were seen, a rare stall of a
-            machine could cause more of them, or a policy that learns has no warm-up.
-
-    Raises:
-        ValueError: An argument is invalid, or the protocol does not notice a silent leader.
-
-    Example:
-        >>> import electionlab as el
-        >>> rate = el.sweeps.needless_elections(el.Raft(5), el.Network(loss_probability=0.02))
-        >>> 800 < rate.low < rate.high < 1400
-        True
-    """
-    setup: dict[str, Any] = {
-        "network": network,
-        "machine": machine,
-        "machines": machines,
-        "options": options,
-    }
-    Cluster(protocol, **setup, initial_leader=leader, seed=0, record=False)
+def runs_in_python(protocol: Protocol | UserProtocol) -> bool:
+    """Whether the protocol or its timeout policy is written in Python."""
     policy = own_policy(protocol)
-    if warm_up_ms is None:
-        warn_if_learning([policy])
-    if count_events is None:
-        count_events = events_per_second(protocol)
-    idle = IdleCluster(
-        protocol,
-        make_config(**setup, initial_leader=leader, seed=whole_number("seed", seed, 0, 2**63 - 1)),
-        0.0 if warm_up_ms is None else milliseconds("warm_up_ms", warm_up_ms),
-    )
-    effort = Effort(
-        whole_number("count_events", count_events, 0, MAX_COUNT_EVENTS),
-        real_number("relative_error", relative_error, above=0),
-        whole_number("max_trials", max_trials, 1000, 10**9),
-    )
-    warn_if_changed = watch_parameters([policy])
-    with keep_on_ctrl_c(lambda: None):
-        found = estimate_rate(idle, effort)
-    warn_if_changed()
-    if found.warning:
-        warnings.warn(found.warning, UsageWarning, stacklevel=user_stacklevel())
-    return found
+    return isinstance(protocol, UserProtocol) or bool(policy and not policy.library)
 
 
 def events_per_second(protocol: Protocol | UserProtocol) -> int:
     """Returns the order of magnitude of one core's speed. It is not measured, so it repeats."""
-    policy = own_policy(protocol)
-    in_python = isinstance(protocol, UserProtocol) or (policy and not policy.library)
-    return _PYTHON_EVENTS_PER_S if in_python else _EVENTS_PER_S
+    return _PYTHON_EVENTS_PER_S if runs_in_python(protocol) else _EVENTS_PER_S
 
 
 @dataclasses.dataclass(frozen=True)
 class IdleCluster:
-    """A cluster without faults or clients. ``config`` is a result of `make_config`."""
+    """A cluster without crashes or clients. ``config`` is a result of `make_config`."""
 
     protocol: Protocol | UserProtocol
     config: Mapping[str, Any]
@@ -181,6 +79,10 @@ class IdleCluster:
         """Builds the cluster at time 0."""
         work = Work(*engine_protocol(self.protocol), {**self.config, "initial_leader": leader}, {})
         return work.cluster(self.config["seed"], trial, protocol=self.protocol, record=record)
+
+    def replace(self, **config: Any) -> IdleCluster:
+        """Returns a copy with other entries in its ``config``."""
+        return dataclasses.replace(self, config={**self.config, **config})
 
     @property
     def variants(self) -> list[Protocol]:
@@ -194,7 +96,7 @@ class IdleCluster:
 
 @dataclasses.dataclass(frozen=True)
 class Effort:
-    """When `estimate_rate` stops. The first three fields are arguments of `needless_elections`.
+    """When an estimate stops. The first three fields are arguments of `spurious_elections`.
 
     Attributes:
         negligible: A rate below this is not made more precise.
@@ -214,67 +116,62 @@ class Effort:
         return self.limit is not None and not low / margin <= self.limit <= high * margin
 
 
-def estimate_rate(
-    idle: IdleCluster,
-    effort: Effort,
-    threads: int = 0,
-    stop: _core.StopFlag | None = None,
-    *,
-    leaders: Sequence[Label] = (),
-) -> Estimate:
-    """Does the work of `needless_elections`, but leaves it to the caller to show the warning.
+@dataclasses.dataclass
+class Job:
+    """What other threads see of an estimate: they can stop it, and read its number of trials."""
 
-    ``leaders`` has one node of each kind that can lead, if the caller knows which are alike.
-    Another thread can end the call by setting ``stop``.
+    stop: _core.StopFlag = dataclasses.field(default_factory=_core.StopFlag)
+    trials: int = 0
+
+
+class Terms(NamedTuple):
+    """How the terms of a cluster differ, so that a month need not be like a new leader's term.
+
+    Attributes:
+        grow: Whether timeouts grow with every mistake, so that the rate falls for ever.
+        can_count: False with drawn_once. Each run then has a rate of its own, and a few runs miss
+            the worst draws.
+        keep_timeouts: Whether a timeout lasts for a term or longer.
+        unlike: Why the terms are known to differ, or "".
+        may_differ: Whether they are not known to be alike.
     """
-    differ = len(leaders) > 1
-    if not leaders:
-        leaders, differ = _usual_leaders(idle)
-    if isinstance(idle.protocol, UserProtocol):
-        threads = 1  # Python runs one handler at a time.
-    flag = stop or _core.StopFlag()
-    with ThreadPoolExecutor(system.usable_threads(threads)) as pool:
 
-        def parallel_map(function: Callable[..., Any], *columns: Any) -> list[Any]:
-            jobs = [pool.submit(function, *row) for row in zip(*columns, strict=True)]
-            # On Windows, Ctrl-C does not end a wait that has no timeout.
-            while futures.wait(jobs, timeout=0.1).not_done:
-                pass
-            return [job.result() for job in jobs]
+    grow: bool
+    can_count: bool
+    keep_timeouts: bool
+    unlike: str
+    may_differ: bool
 
-        try:
-            samplers = [_Sampler(idle, node, parallel_map, flag) for node in leaders]
-            return _estimate(idle, samplers, differ, effort)
-        except KeyboardInterrupt:
-            flag.set()
-            pool.shutdown(cancel_futures=True)
-            raise
+    def are_sampled(self, longest_share: float) -> bool:
+        """Whether a count stands for a month, if one term filled this share of a run."""
+        # If one term fills much of a run, a month may be filled by terms that are longer still.
+        return not self.grow and (not self.may_differ or longest_share < 0.4)
 
 
-def _estimate(
-    idle: IdleCluster, samplers: Sequence[_Sampler], leaders_differ: bool, effort: Effort
-) -> Estimate:
-    """Counts the elections, and samples or bounds them if they are too rare for that."""
-    # If timeouts grow with every mistake, the rate falls for as long as the cluster runs.
-    grows = idle.protocol.facts["timeouts_grow"]
+def terms_of(idle: IdleCluster, leaders: int) -> Terms:
+    """Describes the terms of a cluster in which this many kinds of node win elections."""
+    grow = idle.protocol.facts["timeouts_grow"]
     drawn = {with_named_policy(each.options).get("timeout_policy") for each in idle.variants}
-    # With drawn_once, each run has a rate of its own, and a few runs miss the worst draws.
     can_count = "drawn_once" not in drawn
-    keeps = grows or not can_count or "quantised_per_term" in drawn
-    unlike = "nodes keep their timeouts" if keeps else "links or nodes differ" * leaders_differ
-    may_differ = bool(unlike) or len(samplers) > 1
-    bound = _deadline_bound(idle, samplers)
+    keep = grow or not can_count or "quantised_per_term" in drawn
+    differ = leaders > 1 and nodes_differ(idle.protocol, idle.config)
+    unlike = "nodes keep their timeouts" if keep else "links or nodes differ" * differ
+    return Terms(grow, can_count, keep, unlike, bool(unlike) or leaders > 1)
+
+
+def network_rate(samplers: Sequence[Sampler], effort: Effort) -> Estimate:
+    """Counts the elections, and samples or bounds them if they are too rare for that."""
+    idle = samplers[0].idle
+    _, can_count, keeps, unlike, may_differ = terms = terms_of(idle, len(samplers))
+    bound = deadline_bound(idle, samplers)
     is_safe = bound <= max(effort.negligible, (effort.limit or 0) / 1000)
 
-    first = idle.config["initial_leader"]
-    starts = [each for each in samplers if each.leader == first] or samplers
     counted, elections, settled = Estimate(0.0, 0.0, math.inf, 0, 0), 0, False
-    for events in _counting_plan(effort, samplers[0]) if can_count else ():
-        counted, elections, longest_share = _count(starts, events)
-        # If one term fills much of a run, a month may be filled by terms that are longer still.
-        settled = not grows and (not may_differ or longest_share < 0.4)
+    for events in counting_plan(effort, samplers[0]) if can_count else ():
+        counted, elections, longest_share = count_elections(samplers, events)
+        settled = terms.are_sampled(longest_share)
         precise = counted.relative_half_width <= 2 * effort.relative_error
-        if elections >= _MIN_EFFECTIVE_ELECTIONS and settled:
+        if elections >= ENOUGH_ELECTIONS and settled:
             if (precise and not may_differ) or effort.decides(counted.low, counted.high):
                 return counted
         elif (is_safe and not elections) or effort.decides(0, counted.high):
@@ -284,11 +181,11 @@ def _estimate(
     elif is_safe:
         return Estimate(bound, 0.0, bound, counted.trials, 0, at_most=bound > 0)
 
-    is_counted = elections >= _MIN_EFFECTIVE_ELECTIONS
+    is_counted = elections >= ENOUGH_ELECTIONS
     if is_counted and settled and may_differ:
         return counted
     if is_counted and keeps:
-        rate = _upper_bound(counted.trials, 0.0, counted.high, unlike)
+        rate = upper_bound(counted.trials, 0.0, counted.high, unlike)
     else:
         rate = _sample_rate(samplers, unlike, effort, bound)
         if keeps:
@@ -309,7 +206,7 @@ def _estimate(
     return Estimate(value, low, high, rate.trials, 0, warning=warning, at_most=at_most)
 
 
-def _counting_plan(effort: Effort, sampler: _Sampler) -> list[float]:
+def counting_plan(effort: Effort, sampler: Sampler) -> list[float]:
     """Returns the numbers of events of ever longer counts."""
     most, usual = effort.count_events, events_per_second(sampler.idle.protocol)
     # A count that cannot reach down to the limit is no use for showing that a rate is within it.
@@ -321,34 +218,39 @@ def _counting_plan(effort: Effort, sampler: _Sampler) -> list[float]:
     return plan
 
 
-def _events_to_exclude(sampler: _Sampler, rate: float) -> float:
+def _events_to_exclude(sampler: Sampler, rate: float) -> float:
     """Returns how many events without an election show that the monthly rate is below ``rate``."""
     return intervals.of_count(0)[1] / rate * MONTH_MS * sampler.events_per_ms
 
 
-def _cost_of_counting(sampler: _Sampler, high: float, effort: Effort, *, at_most: bool) -> str:
+def _cost_of_counting(sampler: Sampler, high: float, effort: Effort, *, at_most: bool) -> str:
     """Says how many counted events would improve on the upper end ``high``."""
     limit = effort.limit or 1.0
     if high > limit and (effort.limit or not at_most):
         goal, events = f"to show fewer than {limit:g} a month", _events_to_exclude(sampler, limit)
     else:
         goal = "to give the rate itself"
-        events = 3 * _MIN_EFFECTIVE_ELECTIONS / high * MONTH_MS * sampler.events_per_ms
+        events = 3 * ENOUGH_ELECTIONS / high * MONTH_MS * sampler.events_per_ms
     events = max(1.1 * events, 4 * effort.count_events)
     if events > MAX_COUNT_EVENTS:
         return "Counting would take too long to say more."
-    amount, unit = events / events_per_second(sampler.idle.protocol), "seconds"
+    return (
+        f"Counting needs at least count_events={int(float(f'{events:.1e}')):_} {goal}, which takes "
+        f"{cpu_time(events / events_per_second(sampler.idle.protocol))}."
+    )
+
+
+def cpu_time(seconds: float) -> str:
+    """Returns an estimated cost in words, such as "roughly 3 CPU minutes"."""
+    amount, unit = seconds, "seconds"
     for factor, larger in ((60, "minutes"), (60, "hours"), (24, "days")):
         if amount < 2 * factor:
             break
         amount, unit = amount / factor, larger
-    return (
-        f"Counting needs at least count_events={int(float(f'{events:.1e}')):_} {goal}, which takes "
-        f"roughly {max(amount, 2):.0f} CPU {unit}."
-    )
+    return f"roughly {max(amount, 2):.0f} CPU {unit}"
 
 
-def _deadline_bound(idle: IdleCluster, samplers: Sequence[_Sampler]) -> float:
+def deadline_bound(idle: IdleCluster, samplers: Sequence[Sampler]) -> float:
     """Returns the upper bound that follows from the protocol's deadlines, or inf."""
     variants, nodes = idle.variants, idle.protocol.nodes
     if not variants or any(map(own_policy, variants)):
@@ -358,7 +260,7 @@ def _deadline_bound(idle: IdleCluster, samplers: Sequence[_Sampler]) -> float:
     return nodes * max(missed_deadlines(facts, idle.config, s.traffic, nodes) for s in samplers)
 
 
-def _upper_bound(trials: int, low: float, high: float, reason: str) -> Estimate:
+def upper_bound(trials: int, low: float, high: float, reason: str) -> Estimate:
     """Turns the rate of recently elected leaders into a bound for a month."""
     warning = (
         f"The rate is only an upper bound. Because {reason}, some terms are more stable than "
@@ -367,16 +269,20 @@ def _upper_bound(trials: int, low: float, high: float, reason: str) -> Estimate:
     return Estimate(high, low, high, trials, 0, at_most=True, warning=warning)
 
 
-def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, float]:
+def count_elections(
+    samplers: Sequence[Sampler], events: float, actions: Sequence[Any] = ()
+) -> tuple[Estimate, int, float]:
     """Counts the elections of plain runs that simulate about ``events`` events together.
 
     Returns the monthly rate, the count, and the largest share of a run that had no election.
     """
+    first = samplers[0].idle.config["initial_leader"]
+    samplers = [each for each in samplers if each.leader == first] or samplers
     total_ms = events / samplers[0].events_per_ms
     least = max(_COUNTED_RUNS, total_ms / _MAX_RUN_MS)
     runs = list(samplers) * math.ceil(least / len(samplers))
     span_ms = min(max(total_ms / len(runs), 20 * runs[0].longest_ms), _MAX_RUN_MS)
-    times = list(runs[0].map(lambda run: runs[run].count(run, span_ms), range(len(runs))))
+    times = list(runs[0].map(lambda run: runs[run].count(run, span_ms, actions), range(len(runs))))
     counts, months = [each.size for each in times], span_ms / MONTH_MS
     longest_ms = max(np.diff(each, prepend=0, append=span_ms).max() for each in times)
     # Elections come in bursts, so the runs often vary more than Poisson counts do.
@@ -387,7 +293,7 @@ def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, 
 
 
 def _with_missed_causes(
-    samplers: Sequence[_Sampler], rate: Estimate, counted: Estimate, negligible: float
+    samplers: Sequence[Sampler], rate: Estimate, counted: Estimate, negligible: float
 ) -> Estimate:
     """Raises the upper end of a sampled rate if its short trials may have missed a cause."""
     sampler, doubt, high = samplers[0], "", rate.high
@@ -414,7 +320,7 @@ def _with_missed_causes(
     return Estimate(rate.value, low, high, rate.trials, 0, warning=doubt, at_most=True)
 
 
-def _blocking_delay(sampler: _Sampler) -> str | None:
+def _blocking_delay(sampler: Sampler) -> str | None:
     """Names a delay whose outages overlap with each other, and can each cause many elections."""
     for name in ("one_way_delay_ms", "reorder_delay_ms") if any(sampler.orders) else ():
         for delay in values_named(sampler.config, name):
@@ -425,7 +331,7 @@ def _blocking_delay(sampler: _Sampler) -> str | None:
 
 
 def _sample_rate(
-    samplers: Sequence[_Sampler], unlike: str, effort: Effort, bound: float
+    samplers: Sequence[Sampler], unlike: str, effort: Effort, bound: float
 ) -> Estimate:
     """Estimates the rate of a new leader. If terms are ``unlike``, it bounds that of the worst."""
     # Each round adapts the silences to the elections seen so far. The weights are unbiased
@@ -439,15 +345,17 @@ def _sample_rate(
         # need them, so its trials could be shorter.
         sampler.after = max(sampler.after, 3 * sampler.steps // 2)
     rounds: list[Array] = []
+    # Slow code gets short rounds, so that its progress can be seen.
+    largest = 1000 if runs_in_python(samplers[0].idle.protocol) else 50_000
     while True:
-        size = max(100, min(2 * size, budget - samplers[0].trials, 50_000))
+        size = max(100, min(2 * size, budget - samplers[0].trials, largest))
         rounds.append(np.array([sampler.sample(size) for sampler in samplers]))
         by_leader = np.hstack(rounds)
         rates = by_leader.mean(axis=0)
         value = float(rates.mean())
         scaled = rates / value if value else rates
         error = float(scaled.std(ddof=1)) / math.sqrt(rates.size)
-        enough = _effective_size(scaled) >= _MIN_EFFECTIVE_ELECTIONS
+        enough = _effective_size(scaled) >= ENOUGH_ELECTIONS
         means, errors = (
             by_leader.mean(axis=1),
             by_leader.std(axis=1, ddof=1) / math.sqrt(rates.size),
@@ -465,7 +373,7 @@ def _sample_rate(
     if enough and (unlike or (means - 3 * errors).max() > (means + 3 * errors).min()):
         # A month mixes the terms of these leaders, so it is no calmer than the calmest of them.
         low = float(lows.min()) if len(samplers) > 1 else 0.0
-        return _upper_bound(trials, low, float(highs.max()), unlike or "the leaders differ")
+        return upper_bound(trials, low, float(highs.max()), unlike or "the leaders differ")
     if enough:
         return Estimate(value, value / spread, value * spread, trials, 0)
     # No weight can exceed that of an election in a trial without silences. So treat all elections
@@ -473,7 +381,7 @@ def _sample_rate(
     heaviest = max(sampler.heaviest for sampler in samplers) / rates.size
     value = float(means.max())
     high = value + heaviest * (3.7 + 2 * math.sqrt(value / heaviest))
-    seen = "Too few needless elections were" if value else "No needless election was"
+    seen = "Too few spurious elections were" if value else "No spurious election was"
     warning = f"{seen} seen in {trials:,} trials with forced silences, so trust only the upper end."
     return Estimate(value, 0.0, high, trials, 0, warning=warning)
 
@@ -483,8 +391,8 @@ def _effective_size(weights: Array) -> float:
     return float(weights.sum() ** 2 / (weights @ weights)) if weights.any() else 0.0
 
 
-def _usual_leaders(idle: IdleCluster) -> tuple[list[Label], bool]:
-    """Returns one node of each kind that wins elections, and whether leaders may differ."""
+def usual_leaders(idle: IdleCluster) -> list[Label]:
+    """Returns one node of each kind that wins elections."""
     protocol, usual = idle.protocol, idle.protocol.facts["usual_leader"]
     differ = nodes_differ(protocol, idle.config)
     links = Network(one_way_delay_ms=0.1)
@@ -505,7 +413,7 @@ def _usual_leaders(idle: IdleCluster) -> tuple[list[Label], bool]:
     if not found:
         raise NoLeaderError(f"protocol={protocol!r}: must keep a leader on a perfect network")
     # Other nodes would keep the lead too, but an election gives it to the usual leader.
-    return {"highest": found[-1:], "lowest": found[:1]}.get(usual, found), differ and len(found) > 1
+    return {"highest": found[-1:], "lowest": found[:1]}.get(usual, found)
 
 
 @dataclasses.dataclass
@@ -597,7 +505,7 @@ def _traffic(calm: Cluster, leader: Label, peers: Sequence[Label]) -> Traffic:
     )
 
 
-class _Sampler:
+class Sampler:
     """Runs trials with one initial leader, and adapts their silences to the elections it sees."""
 
     def __init__(
@@ -605,9 +513,9 @@ class _Sampler:
         idle: IdleCluster,
         leader: Label,
         parallel_map: Callable[..., Any],
-        stop: _core.StopFlag,
+        job: Job,
     ) -> None:
-        self.idle, self.leader, self.map, self._stop = idle, leader, parallel_map, stop
+        self.idle, self.leader, self.map, self.job = idle, leader, parallel_map, job
         protocol = idle.protocol
         self.trials = self.leaderless = 0
         # No two leaders share a trial, and the counted runs have the lowest numbers.
@@ -714,16 +622,26 @@ class _Sampler:
         self.groups.append(_SilenceGroup(pairs, patterns))
         self.groups[-1].counts[0] += 1.5  # Very short timeouts rarely come together.
 
-    def _simulate(self, request: dict[str, Any]) -> Any:
+    def _simulate(self, request: dict[str, Any], **changes: Any) -> Any:
         protocol = engine_protocol(self.idle.protocol)
-        return _core.sample_silences(*protocol, self.config, request, self._stop)
+        table = _core.sample_silences(*protocol, self.config | changes, request, self.job.stop)
+        self.job.trials += request["runs"]
+        return table
 
-    def count(self, run: int, span_ms: float) -> Array:
+    def _plain_runs(self, runs: range, from_ms: float, to_ms: float, **changes: Any) -> Any:
+        window = {"step_ms": to_ms - from_ms, "before": 1, "after": 0, "longest": 0}
+        request = {**window, "first": runs.start, "runs": len(runs), "end_ms": [to_ms] * 2}
+        return self._simulate(request, **changes)
+
+    def count(self, run: int, span_ms: float, actions: Sequence[Any]) -> Array:
         """Returns the times of the elections of one plain run, in ms since the warm-up."""
-        window = {"step_ms": span_ms, "before": 1, "after": 0, "longest": 0}
-        end_ms = [self.first_end_ms + span_ms] * 2
-        *_, times_ms = self._simulate({**window, "first": run, "runs": 1, "end_ms": end_ms})
-        return np.asarray(times_ms) - self.first_end_ms
+        from_ms, runs = self.first_end_ms, range(run, run + 1)
+        *_, times_ms = self._plain_runs(runs, from_ms, from_ms + span_ms, actions=list(actions))
+        return np.asarray(times_ms) - from_ms
+
+    def count_each(self, runs: range, from_ms: float, to_ms: float, **changes: Any) -> Array:
+        """Returns each run's number of elections between two times, with a changed config."""
+        return np.array(self._plain_runs(runs, from_ms, to_ms, **changes)[0])
 
     def sample(self, size: int) -> Array:
         """Runs ``size`` trials and learns from them. Returns each trial's estimate of the rate."""
@@ -784,7 +702,7 @@ class _Sampler:
             return
         # A few huge weights would teach us only their own accidents, so flatten them first.
         weights = weights / weights.max()
-        wanted = min(_MIN_EFFECTIVE_ELECTIONS, np.count_nonzero(weights) / 2)
+        wanted = min(ENOUGH_ELECTIONS, np.count_nonzero(weights) / 2)
         while _effective_size(weights) < wanted:
             weights = weights**0.8
         weights /= weights.sum()

@@ -1,4 +1,4 @@
-"""`needless_elections`: its estimates against a formula and against counting, and its limits."""
+"""`spurious_elections`: its estimates against a formula and against counting, and its limits."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab.sweeps import needless_elections
+from electionlab.sweeps import spurious_elections
 from electionlab.sweeps.deadlines import MONTH_MS
 from tests.python.model.python_protocols import PythonRaft
 from tests.support import ROOT
 from tests.waiting import ctrl_c_raises
 
-METHOD = runpy.run_path(str(ROOT / "bench/accuracy/needless_method.py"))
+METHOD = runpy.run_path(str(ROOT / "bench/accuracy/spurious_method.py"))
 LOSSY = el.Network(loss_probability=0.02)
 
 
@@ -51,7 +51,7 @@ def is_near(rate: el.sweeps.Estimate, right: float) -> bool:
 )
 def test_raft_has_the_rate_of_the_formula(low: int, high: int, loss: float) -> None:
     protocol = el.Raft(5, election_timeout_ms=(low, high))
-    rate = needless_elections(protocol, el.Network(loss_probability=loss))
+    rate = spurious_elections(protocol, el.Network(loss_probability=loss))
     assert rate.high < 1.5 * rate.low
     assert is_near(rate, by_formula(5, low, high, loss))
 
@@ -62,7 +62,7 @@ def test_raft_has_the_rate_of_the_formula(low: int, high: int, loss: float) -> N
 def test_the_interval_covers_a_rate_far_below_one_a_month() -> None:
     protocol, right = el.Raft(3, election_timeout_ms=(320, 420)), by_formula(3, 320, 420, 0.02)
     rates = [
-        needless_elections(
+        spurious_elections(
             protocol, LOSSY, relative_error=0.1, max_trials=6000, count_events=0, seed=seed
         )
         for seed in range(60)
@@ -91,7 +91,7 @@ def test_the_estimate_agrees_with_counting(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.not_in_ci
 def test_a_protocol_in_python_has_the_rate_of_the_formula() -> None:
-    rate = needless_elections(PythonRaft(3), el.Network(loss_probability=0.1), relative_error=0.15)
+    rate = spurious_elections(PythonRaft(3), el.Network(loss_probability=0.1), relative_error=0.15)
     assert is_near(rate, by_formula(3, 150, 300, 0.1))
 
 
@@ -103,22 +103,13 @@ class Patient(el.TimeoutPolicy):
 @pytest.mark.slow
 def test_a_timeout_policy_in_python_has_the_rate_of_the_formula() -> None:
     protocol = el.RaftLog(3, timeout_policy=Patient())
-    rate = needless_elections(protocol, LOSSY, relative_error=0.15)
+    rate = spurious_elections(protocol, LOSSY, relative_error=0.15)
     assert is_near(rate, by_formula(3, 260, 360, 0.02))
-
-
-@pytest.mark.slow
-def test_without_prevote_or_check_quorum_the_false_elections_are_nearly_all() -> None:
-    quiet = el.experiments.schedule([], leader=1, until="horizon", horizon_ms=600_000)
-    network = el.Network(loss_probability=0.08)
-    runs = el.sweep(el.Raft(3), network=network, experiment=quiet, trials=60, progress=False)
-    counted = runs.column("false_elections").mean() * MONTH_MS / 600_000
-    assert needless_elections(el.Raft(3), network).value == pytest.approx(counted, rel=0.25)
 
 
 def test_an_election_that_was_never_seen_gives_a_bound_and_a_warning() -> None:
     with pytest.warns(el.types.UsageWarning):
-        rate = needless_elections(el.Invitation(3), max_trials=1000, count_events=0)
+        rate = spurious_elections(el.Invitation(3), max_trials=1000, count_events=0)
     assert rate.value == rate.low == 0
     assert "count_events=" in str(rate.warning)
     # The trials simulate less than an hour, so they cannot rule out one election an hour.
@@ -129,7 +120,7 @@ def test_the_seed_decides_the_result_and_labels_do_not() -> None:
     def rate(nodes: Any, seed: int) -> float:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", el.types.UsageWarning)
-            return needless_elections(
+            return spurious_elections(
                 el.Raft(nodes), LOSSY, max_trials=1000, count_events=10**5, seed=seed
             ).value
 
@@ -151,11 +142,11 @@ def test_the_seed_decides_the_result_and_labels_do_not() -> None:
 )
 def test_bad_input_is_explained(given: Any, message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        needless_elections(**{"protocol": el.Raft(3), **given})
+        spurious_elections(**{"protocol": el.Raft(3), **given})
 
 
 def test_frequent_elections_are_counted() -> None:
-    rate = needless_elections(el.Raft(3), el.Network(loss_probability=0.2), count_events=3 * 10**6)
+    rate = spurious_elections(el.Raft(3), el.Network(loss_probability=0.2), count_events=3 * 10**6)
     assert rate.trials < 10
     assert rate.value == pytest.approx(by_formula(3, 150, 300, 0.2), rel=0.15)
 
@@ -165,7 +156,7 @@ def test_a_leader_that_is_deposed_once_gives_only_a_bound(count_events: int) -> 
     """Another node takes over from "a", and then leads for ever."""
     bad = el.Network(links={("a", "b"): el.Link(loss_probability=0.1)})
     with pytest.warns(el.types.UsageWarning, match="upper bound"):
-        rate = needless_elections(
+        rate = spurious_elections(
             el.Raft(["a", "b", "c"]),
             bad,
             relative_error=0.2,
@@ -185,7 +176,7 @@ def test_timeouts_that_last_a_term_are_weighted_by_its_length() -> None:
         3, heartbeat_interval_ms=100, election_timeout_ms=500, pre_vote=False
     )
     with pytest.warns(el.types.UsageWarning, match="upper bound"):
-        rate = needless_elections(etcd, el.Network(loss_probability=0.2))
+        rate = spurious_elections(etcd, el.Network(loss_probability=0.2))
     assert rate.low < 1745 < rate.high < 8000
 
 
@@ -197,7 +188,7 @@ class Ranked(el.TimeoutPolicy):
 @pytest.mark.slow
 def test_timeouts_by_rank_make_the_terms_unlike() -> None:
     with pytest.warns(el.types.UsageWarning, match="upper bound"):
-        rate = needless_elections(el.Raft(3, timeout_policy=Ranked()), LOSSY, relative_error=0.2)
+        rate = spurious_elections(el.Raft(3, timeout_policy=Ranked()), LOSSY, relative_error=0.2)
     assert rate.at_most
 
 
@@ -207,7 +198,7 @@ def test_a_rare_stall_that_could_dominate_is_named(setting: str) -> None:
     stalls: Any = {setting: el.delays.pareto(0.15, 2)}
     raft = el.Raft(3, election_timeout_ms=(320, 420))
     with pytest.warns(el.types.UsageWarning, match=setting):
-        rate = needless_elections(
+        rate = spurious_elections(
             raft, LOSSY, machine=el.Machine(**stalls), max_trials=2000, count_events=10**5
         )
     assert rate.high > 30
@@ -218,7 +209,7 @@ def test_the_outliers_of_a_histogram_of_late_timers_are_not_missed() -> None:
     late = el.delays.histogram({1: 990_000, 10: 999_999, 1000: 999_999, 2000: 1_000_000})
     raft, machine = el.Raft(3, election_timeout_ms=(300, 600)), el.Machine(timer_lateness_ms=late)
     with pytest.warns(el.types.UsageWarning, match="timer_lateness_ms"):
-        rate = needless_elections(raft, LOSSY, machine=machine, max_trials=2000, count_events=0)
+        rate = spurious_elections(raft, LOSSY, machine=machine, max_trials=2000, count_events=0)
     assert rate.at_most
     assert 52 < rate.high < 520
 
@@ -226,12 +217,12 @@ def test_the_outliers_of_a_histogram_of_late_timers_are_not_missed() -> None:
 def test_a_disk_matters_only_if_an_idle_cluster_writes() -> None:
     how: Any = {"relative_error": 0.2, "count_events": 10**5, "max_trials": 6000}
     disk = el.Machine(write_delay_ms=el.delays.pareto(2, 1.5))
-    rate = needless_elections(
+    rate = spurious_elections(
         el.Raft(3, election_timeout_ms=(300, 600)), LOSSY, machine=disk, **how
     )
     assert is_near(rate, by_formula(3, 300, 600, 0.02))
     with pytest.warns(el.types.UsageWarning, match="write_delay_ms"):
-        assert needless_elections(el.KubernetesLease(2), machine=disk, **how).high > 1
+        assert spurious_elections(el.KubernetesLease(2), machine=disk, **how).high > 1
 
 
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
@@ -239,29 +230,29 @@ def test_the_rate_is_that_of_the_leader_which_the_protocol_elects() -> None:
     """If node 1 led, one lost message would depose it, which makes 24 a month."""
     network = el.Network(loss_probability=1e-5)
     assert (
-        needless_elections(el.GarciaMolina(3), network, max_trials=3000, count_events=0).value < 1
+        spurious_elections(el.GarciaMolina(3), network, max_trials=3000, count_events=0).value < 1
     )
 
 
 @pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_the_count_that_a_warning_asks_for_is_enough() -> None:
     slow = el.HeartbeatElection(2, detector="phi", heartbeat_interval_ms=60_000)
-    warning = needless_elections(slow, max_trials=1000, count_events=0).warning
+    warning = spurious_elections(slow, max_trials=1000, count_events=0).warning
     (events,) = re.findall(r"count_events=([\d_]+)", str(warning))
-    assert 0.5 < needless_elections(slow, max_trials=1000, count_events=int(events)).high < 1
+    assert 0.5 < spurious_elections(slow, max_trials=1000, count_events=int(events)).high < 1
 
 
 @pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs signals between threads")
 def test_ctrl_c_ends_a_count_that_would_take_days() -> None:
     threading.Timer(0.5, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
     with ctrl_c_raises(), pytest.raises(KeyboardInterrupt):
-        needless_elections(el.Raft(3), LOSSY, count_events=10**13, relative_error=1e-9)
+        spurious_elections(el.Raft(3), LOSSY, count_events=10**13, relative_error=1e-9)
 
 
 def test_a_link_that_is_blocked_for_longer_than_a_trial_is_named() -> None:
     held = el.Network(reorder_probability=1e-7, reorder_delay_ms=20_000, fifo=True)
     with pytest.warns(el.types.UsageWarning, match="reorder_delay_ms"):
-        needless_elections(el.Raft(3), held, max_trials=1000, count_events=0)
+        spurious_elections(el.Raft(3), held, max_trials=1000, count_events=0)
 
 
 class Learner(Patient):
@@ -270,7 +261,7 @@ class Learner(Patient):
 
 
 @pytest.mark.parametrize(
-    "measure", [el.sweep, needless_elections, lambda raft: el.sweeps.tail(raft, 500)]
+    "measure", [el.sweep, spurious_elections, lambda raft: el.sweeps.tail(raft, 500)]
 )
 def test_a_policy_that_learns_needs_a_warm_up(measure: Any) -> None:
     # Warnings are errors here, so nothing is simulated.

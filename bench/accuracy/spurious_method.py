@@ -1,4 +1,4 @@
-"""Compares `needless_elections` with counting, and prints the table in rare_events.md.
+"""Compares `spurious_elections` with counting, and prints the table in rare_events.md.
 
 The conditions are harsh, so that there is something to count. Arguments select cases by name.
 """
@@ -63,7 +63,7 @@ def estimate(case: Case) -> el.sweeps.Estimate:
     """The rate per month by importance sampling alone."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", el.types.UsageWarning)  # The result holds the warning.
-        return el.sweeps.needless_elections(case.protocol, case.network, count_events=0)
+        return el.sweeps.spurious_elections(case.protocol, case.network, count_events=0)
 
 
 def count(case: Case) -> tuple[int, float]:
@@ -76,7 +76,7 @@ def count(case: Case) -> tuple[int, float]:
         threads=1,
         progress=False,
     )
-    won = runs.column("leaderships") - 1
+    won = runs.column("spurious_elections")
     return int(won.sum()), float(won.mean()) * MONTH_MS / (HOUR_MS / 6)
 
 

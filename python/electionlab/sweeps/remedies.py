@@ -1,0 +1,91 @@
+"""Says which option to try if `tradeoff` finds no acceptable setting."""
+
+from __future__ import annotations
+
+import contextlib
+import warnings
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from electionlab._util.text import duration
+from electionlab.experiments import worst_link
+from electionlab.protocols.catalog import Protocol
+from electionlab.sweeps.points import Point, changing_options
+from electionlab.sweeps.rare_causes import values_named
+
+
+def _option_behind(protocol: Any, fact: str) -> str | None:
+    """Returns the option that sets a time among a protocol's facts, by changing each in turn."""
+    if not isinstance(protocol, Protocol) or not (time_ms := protocol.facts[fact]):
+        return None
+    times = {
+        n: v
+        for n, v in protocol.options.items()
+        if n.endswith("_ms") and isinstance(v, (float, list)) and v
+    }
+    # Other options may follow the one that we seek, so those with the fact's own value come first.
+    for name in sorted(times, key=lambda name: np.max(times[name]) != time_ms):
+        with contextlib.suppress(ValueError), warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            if (
+                protocol.replace(**{name: np.multiply(times[name], 1.1).tolist()}).facts[fact]
+                != time_ms
+            ):
+                return name
+    return None
+
+
+def for_elections(point: Point, cause: str | None, points: Sequence[Point]) -> str:
+    """Returns what may help a point that has too many spurious elections."""
+    protocol = point.protocol
+    timeout = _option_behind(protocol, "time_scale_ms") or "timeout"
+    advice = f"Try a longer {timeout}, or raise tolerated_per_month."
+    if not isinstance(protocol, Protocol) or (cause or "").startswith("pauses"):
+        return advice
+    interval = _option_behind(protocol, "heartbeat_interval_ms")
+    if interval in changing_options(points):
+        advice += (
+            f" {interval} grows with the swept values, so a longer timeout allows no more lost "
+            "messages; give it to hold it fixed."
+        )
+    elif interval not in (None, timeout):
+        advice += f" A shorter {interval} may help too."
+    if protocol.options.get("pre_vote") is False:
+        advice += " With pre_vote=True, one bad link deposes nobody."
+    return advice
+
+
+def _short_wait(point: Point) -> str:
+    """Names a wait for an answer that a round trip exceeds, or returns ""."""
+    assert point.protocol is not None
+    wait_ms = point.protocol.facts["reply_timeout_ms"]
+    trip_ms = 2 * worst_link(point.definition["config"]["network"])[0]
+    if not wait_ms or trip_ms < wait_ms:
+        return ""
+    option = _option_behind(point.protocol, "reply_timeout_ms") or "wait"
+    return (
+        f"A node waits {duration(wait_ms)} for an answer, but a round trip takes up to "
+        f"{duration(trip_ms)}. Try a longer {option}."
+    )
+
+
+def for_two_leaders(point: Point) -> str:
+    """Returns the likely reason why a point often has two leaders at once."""
+    if set(values_named(point.definition["experiment"], "action")) - {"crash", "when"}:
+        return (
+            "If the old leader survives the experiment, it may act until it hears of its "
+            "successor. Raise that limit if this does no harm."
+        )
+    option = _option_behind(point.protocol, "reply_timeout_ms") or "wait for answers"
+    return _short_wait(point) or (
+        f"Answers are probably lost or late. Try a longer {option}, or raise that limit."
+    )
+
+
+def for_unfinished(point: Point) -> str:
+    """Returns what may help a point whose failovers do not all finish."""
+    return _short_wait(point) or (
+        "Try a wider range if the timeout is random, or a longer horizon_ms in the experiment."
+    )

@@ -1,0 +1,421 @@
+"""Estimates how often a cluster elects a leader although the last one had not failed.
+
+`silences` estimates the share of the network, and `repeated_faults` that of each pause or outage.
+This module adds them, checks the sum against a count, and says what the result rests on.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import sys
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent import futures
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Any
+
+from electionlab._util import system
+from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
+from electionlab._util.progress import count_progress, keep_on_ctrl_c, show_status
+from electionlab._util.text import listed, wrapped
+from electionlab._util.validation import (
+    UsageWarning,
+    milliseconds,
+    real_number,
+    user_stacklevel,
+    whole_number,
+)
+from electionlab.actions import Action
+from electionlab.cluster.cluster import Cluster, make_config
+from electionlab.model.network import Machine, Network, transport_of
+from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
+from electionlab.sweeps import intervals, silences
+from electionlab.sweeps.chunks import POLL_S
+from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps.estimates import Estimate
+from electionlab.sweeps.points import action_list
+from electionlab.sweeps.rare_causes import values_named, with_loss
+from electionlab.sweeps.repeated_faults import (
+    Fault,
+    check_faults,
+    coincidences,
+    fault_rate,
+    faults_of,
+)
+from electionlab.sweeps.silences import Effort, IdleCluster, Job, Sampler, Terms
+
+LOSS, DELAYS = "loss", "delays"
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class Rate(Estimate):
+    """An `Estimate` of the spurious elections in 30 days, with their causes.
+
+    Attributes:
+        causes: The rate that each cause gives alone, by its name: "pauses", "outages", and either
+            "loss" or "delays". The last two are estimated together, under the name of the larger.
+            If several faults are of one kind, their names end in their place, as in "faults[0]".
+        notes: What the rate assumes and leaves out, as sentences.
+    """
+
+    causes: Mapping[str, Estimate] = dataclasses.field(default_factory=dict, hash=False)
+    notes: tuple[str, ...] = ()
+
+    @property
+    def largest_cause(self) -> str | None:
+        """The name of the largest of the `causes`, or None if none is known to elect anybody."""
+        name = max(self.causes, key=lambda name: self.causes[name].value, default=None)
+        return name if name and self.causes[name].value > 0 else None
+
+    def __repr__(self) -> str:
+        def text(rate: Estimate) -> str:
+            value, low, high = (
+                f"{float(f'{x:.3g}'):,.12g}" for x in (rate.value, rate.low, rate.high)
+            )
+            if rate.at_most and rate.value == rate.high:
+                return f"at most {high}"
+            return value if low == high else f"{value} [{low}, {high}]"
+
+        lines = [f"{text(self)} spurious elections a month"]
+        if self.largest_cause:
+            parts = "; ".join(f"{name} {text(rate)}" for name, rate in self.causes.items())
+            alone = f" Each alone: {parts}." if len(self.causes) > 1 else ""
+            lines.append(f"Largest cause: {self.largest_cause}.{alone}")
+        lines += filter(None, [self.warning, *self.notes])
+        return "\n".join(part for line in lines for part in wrapped(line, indent="  "))
+
+
+@explained
+def spurious_elections(
+    protocol: Protocol | UserProtocol,
+    network: Network | None = None,
+    *,
+    faults: Action | Iterable[Action] = (),
+    machine: Machine | None = None,
+    machines: Mapping[Any, Machine] | None = None,
+    options: OptionsByNode | None = None,
+    leader: Label | None = None,
+    warm_up_ms: float | None = None,
+    relative_error: float = 0.05,
+    max_trials: int | None = None,
+    count_events: int | None = None,
+    seed: int = 0,
+    progress: bool | None = None,
+) -> Rate:
+    """Estimates the spurious elections in a month of 30 days, even if they are too rare to count.
+
+    An election is spurious if a node wins it although the last leader has not crashed, resigned or
+    handed over. It also counts if that leader wins again. This is the measure that a `Cluster`
+    counts as ``metrics["spurious_elections"]``. To choose between settings, use `tradeoff`.
+
+    Frequent elections are counted in long runs. Otherwise the network and each of the ``faults``
+    are estimated alone, for a new leader, and added. That is the rate of a month only if all terms
+    are alike. If links or nodes differ, or nodes keep their random timeouts as in etcd, fragile
+    terms end soon and stable ones last. The result is then an upper bound.
+
+    Losses and delays are independent from message to message, and no client writes.
+    docs/validation/rare_events.md explains and checks the methods.
+
+    Args:
+        protocol: Any protocol in which a leader that is cut off loses its role or gets a rival.
+        network: The links, as for `Cluster`. Most real systems need ``transport="tcp"``.
+        faults: Pauses and outages of members or services, each as `actions.at_random` with a
+            ``pause``, ``cut``, ``isolate`` or ``partition``. If their lengths are samples, these
+            get a log-normal tail. The month begins after their ``from_ms``.
+        machine: The disks, processors and timers, as for `Cluster`.
+        machines: The machines of particular nodes, as for `Cluster`.
+        options: The options of particular nodes, as for `Cluster`.
+        leader: The node that leads at first. By default the runs take turns.
+        warm_up_ms: How long the leader has led before. A timeout policy that learns needs it.
+        relative_error: Stop when the standard error is at most this share of the estimate.
+        max_trials: Stop after about this many short simulations for each cause; at least 1,000.
+            The default is 100,000, or 20,000 with code in Python.
+        count_events: About how many events the long runs may simulate together. The default is 10
+            million, or 100,000 with code in Python. With 0, nothing is counted.
+        seed: The same seed gives the same result.
+        progress: Whether to show progress. By default it appears if the call takes a while.
+
+    Returns:
+        The elections in a month, with a 95 % interval and their causes. A bound has ``at_most``.
+
+    Warns:
+        UsageWarning: The result is only a bound, too few elections were seen, a rare stall of a
+            machine or coinciding faults could cause more of them, a product that uses TCP meets
+            loss without it, or a policy that learns has no warm-up.
+
+    Raises:
+        ValueError: An argument is invalid, or the protocol does not notice a silent leader.
+
+    Example:
+        >>> import electionlab as el
+        >>> rate = el.sweeps.spurious_elections(el.Raft(5), el.Network(loss_probability=0.02))
+        >>> 800 < rate.low < rate.high < 1400
+        True
+    """
+    setup: dict[str, Any] = {
+        "network": network,
+        "machine": machine,
+        "machines": machines,
+        "options": options,
+        "actions": action_list(faults),
+    }
+    Cluster(protocol, **setup, initial_leader=leader, seed=0, record=False)
+    policy = own_policy(protocol)
+    if warm_up_ms is None:
+        warn_if_learning([policy])
+    if count_events is None:
+        count_events = silences.events_per_second(protocol)
+    idle = IdleCluster(
+        protocol,
+        make_config(**setup, initial_leader=leader, seed=whole_number("seed", seed, 0, 2**63 - 1)),
+        0.0 if warm_up_ms is None else milliseconds("warm_up_ms", warm_up_ms),
+    )
+    effort = Effort(
+        whole_number("count_events", count_events, 0, silences.MAX_COUNT_EVENTS),
+        real_number("relative_error", relative_error, above=0),
+        max_trials_of(protocol, max_trials, 100_000),
+    )
+    check_model([idle])
+    if progress is not False:
+        state_cost([(idle, effort)])
+    warn_if_changed = watch_parameters([policy])
+    with keep_on_ctrl_c(lambda: None), count_progress(progress, "estimate") as report:
+        found = estimate_rate(idle, effort)
+        report(1, 1)
+    warn_if_changed()
+    if found.warning:
+        warnings.warn(found.warning, UsageWarning, stacklevel=user_stacklevel())
+    return found
+
+
+def max_trials_of(protocol: Protocol | UserProtocol, given: int | None, usual: int) -> int:
+    """Returns the checked ``max_trials``, whose default is lower with code in Python."""
+    if given is None:
+        return usual // 5 if silences.runs_in_python(protocol) else usual
+    return whole_number("max_trials", given, 1000, 10**9)
+
+
+def state_cost(estimates: Iterable[tuple[IdleCluster, Effort]]) -> None:
+    """Prints how long these estimates may take, if they run code in Python."""
+    seconds = 0.0
+    for idle, effort in estimates:
+        if silences.runs_in_python(idle.protocol):
+            try:
+                sampler = _samplers(idle, map, Job())[0]
+            except silences.NoLeaderError:
+                continue
+            # A trial lasts about five times as long as its longest silence.
+            trial = sampler.events_per_ms * (idle.warm_up_ms + 5 * sampler.longest_ms)
+            events = effort.max_trials * trial + effort.count_events
+            causes = 1 + len(idle.config["actions"])
+            seconds += causes * events / silences.events_per_second(idle.protocol)
+    if seconds:
+        print(
+            f"With code in Python, the spurious elections take up to {silences.cpu_time(seconds)}. "
+            "A lower max_trials is faster.",
+            file=sys.stderr,
+        )
+
+
+def _transports(idle: IdleCluster, *, lossy: bool) -> set[str]:
+    """Returns the transports of all links, or only of those that lose messages."""
+    network = idle.config["network"]
+    links = [network, *(network | each["link"] for each in network["links"])]
+    return {transport_of(link) for link in links if link.get("loss_probability") or not lossy}
+
+
+def check_model(clusters: Sequence[IdleCluster]) -> None:
+    """Refuses faults that have no rate, and warns of a model that is hardly what was meant."""
+    doubts = []
+    for idle in clusters:
+        protocol, actions = idle.protocol, idle.config["actions"]
+        check_faults(actions)
+        is_product = isinstance(protocol, Protocol) and (
+            protocol.about["uses_tcp"] or protocol._preset_uses_tcp
+        )
+        if is_product and "UDP" in _transports(idle, lossy=True):
+            doubts.append(
+                "the product that this protocol models uses TCP, but the network loses messages "
+                "for good, so the rate can be far too low or too high; use Network(transport='tcp')"
+            )
+        for fault in () if protocol.facts["members_talk"] else values_named(actions, "do"):
+            if not any(fault.get(end) not in (None, []) for end in ("node", "sender", "groups")):
+                doubts.append(
+                    f"{Action(fault)!r} cuts only links between members, which this protocol does "
+                    "not use; isolate('random') also cuts a member from the service"
+                )
+    for doubt in dict.fromkeys(doubts):
+        warnings.warn(doubt, UsageWarning, stacklevel=user_stacklevel())
+
+
+def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
+    """Says what a rate rests on, and what it leaves out."""
+    kinds, lossy = {fault.kind for fault in faults}, _transports(idle, lossy=True)
+    if "UDP" in lossy:
+        yield "Loss is over UDP, so the rate does not hold for TCP; see Network(transport='tcp')."
+    if "TCP" in lossy:
+        yield "Loss is over TCP, whose model errs towards too many elections."
+    if "outages" in kinds and "TCP" in _transports(idle, lossy=False):
+        yield "Real TCP backs off in an outage, so its silences last up to twice as long as these."
+    if "empirical" in values_named(idle.config["actions"], "kind"):
+        yield "Beyond the longest sample, the lengths of faults get a log-normal tail."
+    if {"empirical", "percentiles"} & {*values_named(idle.replace(actions=[]).config, "kind")}:
+        yield (
+            "A month has rarer delays than most measurements. Samples of a delay end at their "
+            "longest, but histograms and percentiles get a log-normal tail."
+        )
+    if faults:
+        yield "Frequent elections are counted. Otherwise each cause is estimated alone and added."
+    missing = [kind for kind in ("pauses", "outages") if kind not in kinds]
+    unasked = f", and {listed(missing)}, because faults has none" if missing else ""
+    yield f"Left out: disks under load{unasked}."
+
+
+def estimate_rate(
+    idle: IdleCluster, effort: Effort, threads: int = 0, job: Job | None = None
+) -> Rate:
+    """Does the work of `spurious_elections`, but leaves it to the caller to show the warning."""
+    if isinstance(idle.protocol, UserProtocol):
+        threads = 1  # Python runs one handler at a time.
+    job = job or Job()
+    faults = faults_of(idle)
+    with ThreadPoolExecutor(system.usable_threads(threads)) as pool:
+
+        def parallel_map(function: Callable[..., Any], *columns: Any) -> list[Any]:
+            tasks = [pool.submit(function, *row) for row in zip(*columns, strict=True)]
+            # On Windows, Ctrl-C does not end a wait that has no timeout.
+            while futures.wait(tasks, timeout=POLL_S).not_done:
+                show_status(f"{job.trials:,} trials")
+            return [task.result() for task in tasks]
+
+        try:
+            samplers = _samplers(idle, parallel_map, job)
+            if faults:
+                terms = silences.terms_of(idle, len(samplers))
+                causes = _causes(faults, samplers, terms, effort)
+                total = _total(causes, faults, samplers, terms, effort)
+            else:
+                total = silences.network_rate(samplers, effort)
+                causes = {_network_cause(total, samplers, effort): total}
+        except KeyboardInterrupt:
+            job.stop.set()
+            pool.shutdown(cancel_futures=True)
+            raise
+    return Rate(**vars(total), causes=causes, notes=tuple(_notes(idle, faults)))
+
+
+def _samplers(idle: IdleCluster, parallel_map: Callable[..., Any], job: Job) -> list[Sampler]:
+    """Returns a sampler without faults for each kind of leader."""
+    calm = idle.replace(actions=[])
+    return [Sampler(calm, node, parallel_map, job) for node in silences.usual_leaders(idle)]
+
+
+def _network_cause(rate: Estimate, samplers: Sequence[Sampler], effort: Effort) -> str:
+    """Says whether most of the network's elections would remain without loss."""
+    first = samplers[0]
+    if not _transports(first.idle, lossy=True):
+        return DELAYS
+    if rate.value <= effort.negligible:
+        return LOSS
+    lossless = first.idle.replace(**with_loss(first.idle.config, lambda _: 0))
+    others = _samplers(lossless, first.map, first.job)
+    if silences.deadline_bound(lossless, others) < rate.value / 2:
+        return LOSS
+    events = min(effort.count_events, silences.events_per_second(lossless.protocol) // 10)
+    rough = Effort(events, 0.3, min(effort.max_trials // 3, 4000), limit=rate.value / 2)
+    return DELAYS if silences.network_rate(others, rough).value > rate.value / 2 else LOSS
+
+
+def _causes(
+    faults: Sequence[Fault], samplers: Sequence[Sampler], terms: Terms, effort: Effort
+) -> dict[str, Estimate]:
+    """Estimates the rate of each fault alone, and that of the network."""
+    causes, kinds = {}, [fault.kind for fault in faults]
+    shared = dataclasses.replace(effort, max_trials=effort.max_trials // len(samplers))
+    for place, fault in enumerate(faults):
+        rates = samplers[0].map(partial(fault_rate, fault, effort=shared), samplers)
+        trials = sum(rate.trials for rate in rates)
+        rate = dataclasses.replace(max(rates, key=lambda rate: rate.high), trials=trials)
+        # A month mixes the terms of these leaders, so it lies between the best and the worst.
+        low = 0.0 if terms.keep_timeouts else min(rate.low for rate in rates)
+        if rate.high > 3 * low and terms.may_differ and not (rate.at_most or rate.at_least):
+            rate = silences.upper_bound(trials, low, rate.high, terms.unlike or "leaders differ")
+        name = f"{fault.kind} of faults[{place}]" if kinds.count(fault.kind) > 1 else fault.kind
+        causes[name] = dataclasses.replace(rate, low=low)
+    # The network needs only as much effort as can change the sum, or its side of the limit.
+    so_far, limit = _sum(causes.values()), effort.limit
+    effort = dataclasses.replace(
+        effort,
+        negligible=max(effort.negligible, so_far.value / 100),
+        limit=limit and (limit - so_far.high if so_far.high < limit else so_far.value or limit),
+    )
+    if len(silences.usual_leaders(samplers[0].idle)) == 1:
+        samplers = samplers[:1]  # Only the faults make the leaders differ.
+    rate = silences.network_rate(samplers, effort)
+    return causes | {_network_cause(rate, samplers, effort): rate}
+
+
+def _sum(rates: Iterable[Estimate]) -> Estimate:
+    """Adds rates. The sum is a bound, or has a warning, if that holds for a part that matters."""
+    parts = sorted(rates, key=lambda part: part.low - part.high)
+    value, low, high, trials, censored = (
+        sum(getattr(part, name) for part in parts)
+        for name in ("value", "low", "high", "trials", "censored")
+    )
+    doubtful = [part for part in parts if part.high - part.low > value / 4]
+    at_most = any(part.at_most for part in doubtful) and high < math.inf
+    warning = next((part.warning for part in doubtful if part.warning), None)
+    value = high if at_most else value
+    return Estimate(value, low, high, trials, censored, warning=warning, at_most=at_most)
+
+
+def _total(
+    causes: Mapping[str, Estimate],
+    faults: Sequence[Fault],
+    samplers: Sequence[Sampler],
+    terms: Terms,
+    effort: Effort,
+) -> Estimate:
+    """Returns the count of runs with all causes if it is large enough, and otherwise their sum."""
+    total, sampler = _sum(causes.values()), samplers[0]
+    together = coincidences(faults, sampler)
+    if together > max(2 * total.value, effort.negligible):
+        warning = (
+            f"Faults coincide up to {together:.2g} times a month, and may then cause elections "
+            "that they do not cause alone. Only a higher count_events can find those."
+        )
+        high = total.high + together
+        total = dataclasses.replace(total, value=high, high=high, warning=warning, at_most=True)
+    if not terms.can_count or not effort.count_events:
+        return total
+    actions, months = [fault.action() for fault in faults], 1 / (sampler.events_per_ms * MONTH_MS)
+    for events in silences.counting_plan(effort, sampler):
+        counted, elections, longest_share = silences.count_elections(samplers, events, actions)
+        is_frequent = elections >= silences.ENOUGH_ELECTIONS and counted.high < 3 * counted.low
+        is_counted = is_frequent and terms.are_sampled(longest_share)
+        known = counted if is_counted else total
+        if is_counted and counted.relative_half_width <= 2 * effort.relative_error:
+            break
+        if effort.decides(known.low, known.high) and (is_counted or not elections):
+            break
+    if is_counted:
+        return counted
+    # One fault can make each node win, so the count may stand for that many times fewer faults.
+    bursts = math.ceil(elections / sampler.idle.protocol.nodes)
+    least = max(counted.low, counted.value * intervals.of_count(bursts)[0] / max(bursts, 1))
+    # Runs that are too short to meet every fault give no upper end.
+    meets_all = min(fault.per_month for fault in faults) * events * months >= 30
+    most = counted.high if meets_all else math.inf
+    if least > total.high or 2 * most < total.low:
+        warning = "The count disagrees with the sum of the causes; raise count_events."
+        low, high = min(least, total.low), max(counted.high, total.high)
+        return Estimate(counted.value, low, high, total.trials, 0, warning=warning)
+    if total.warning and most < total.high:
+        value = most if total.at_most else min(total.value, most)
+        return dataclasses.replace(total, value=value, low=min(total.low, value), high=most)
+    return total
