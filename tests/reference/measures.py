@@ -399,6 +399,15 @@ class Run:
         changes = [] if has_random_faults else [*self.gaps, *(i for i, *_ in self.leaderships)]
         return all(ms <= since_ms for ms in [act.at_ms, *(self.ms(0, i) for i in changes)])
 
+    def has_changed(self, i: int, j: int) -> bool:
+        """Whether a leader was elected, lost or agreed on between two moments."""
+        before, after = (
+            (len(self.states[k].acting), bool(self.states[k].agreement), bool(self.is_agreed(k)))
+            for k in (i, j)
+        )
+        changes = [*self.gaps, *(k for k, *_ in self.leaderships)]
+        return before != after or any(i < k <= j for k in changes)
+
     def row(self, experiment: Any, definition: Any, acts: dict[int, Act]) -> dict[str, Any]:
         """Returns the columns of a trial."""
         index, needs_failover = experiment.measured()
@@ -445,6 +454,12 @@ class Run:
             end_ms = min(end_ms, limit_ms + experiment.horizon_ms)
         elif not self.is_quiet_since(due[-1], is_random):
             end_ms = limit_ms
+        sends = [row for row in rows_of(self.trace, "send") if row > self.states[start].row]
+        if goal(self.end) and end_ms < limit_ms - 1e-7:
+            # The quiet time in which the cluster has settled does not count.
+            steps = (b for (_, i), (b, j) in pairwise(ends.items()) if self.has_changed(i, j))
+            busy = max(due[-1].step, self.states[first].step, *steps)
+            sends = [row for row in sends if self.trace._columns["step"][row] <= busy]
         before, after = self.counts(start), self.counts(self.end)
         return {
             **self.trial_stages(losses, start, fault),
@@ -455,7 +470,7 @@ class Run:
             "event_count": max(events, due[-1].step),
             "leader": self.incumbents[-1],
             "committed_ms": self.ms(start, self.first_commit(start)),
-            "messages": sum(row > self.states[start].row for row in rows_of(self.trace, "send")),
+            "messages": len(sends),
             "violated": bool(rows_of(self.trace, "violation")),
             "measured": 1,
             "censored": not goal(self.end) and experiment.until != "horizon",

@@ -86,16 +86,19 @@ EL_SMALL Duration time_limit(Duration settling_time, Duration span) {
     return capped_product(minute, (needed.ns + minute.ns - 1) / minute.ns);
 }
 
+EL_SMALL LeadershipState leadership_state(const Simulation& simulation) {
+    const Monitor& monitor = simulation.monitor();
+    return {monitor.measures().leaderships, monitor.losses(), monitor.acting().size(),
+            monitor.agreed(), monitor.incumbent_is_agreed()};
+}
+
 EL_SMALL std::optional<Instant> Settling::next_check(const Simulation& simulation) {
     const Instant now = simulation.now(), scheduled = simulation.last_scheduled();
     if (std::exchange(last_scheduled_, scheduled) != scheduled) {
         since_.reset();
         return std::max(now, scheduled);
     }
-    const Monitor& monitor = simulation.monitor();
-    const auto before = std::exchange(
-        leadership_, {monitor.measures().leaderships, monitor.losses(), monitor.acting().size(),
-                      monitor.agreed(), monitor.incumbent_is_agreed()});
+    const auto before = std::exchange(leadership_, leadership_state(simulation));
     const Duration time = settling_time(simulation);
     const std::optional<Instant> since = std::exchange(since_, now);
     // The settling time may have grown, if it comes from the running timers.

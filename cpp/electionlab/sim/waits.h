@@ -32,6 +32,10 @@ struct SimulationConfig;
 /// The latest usual time at which a node is switched on.
 [[nodiscard]] Instant latest_start(const SimulationConfig& config);
 
+/// A value that changes whenever a leader is elected, lost or newly agreed on.
+using LeadershipState = std::tuple<std::int64_t, std::size_t, std::size_t, bool, bool>;
+[[nodiscard]] LeadershipState leadership_state(const Simulation& simulation);
+
 /// Tells when a cluster has settled. That is so when no fault or repair is due, and a settling time
 /// has passed in which no leader was elected, lost or newly agreed on. Under a fault plan without
 /// an end, the cluster may never be that quiet, so one settling time is enough.
@@ -43,7 +47,7 @@ class Settling {
 
  private:
     std::optional<Instant> since_;
-    std::tuple<std::int64_t, std::size_t, std::size_t, bool, bool> leadership_;
+    LeadershipState leadership_;
     std::optional<Instant> last_scheduled_;
 };
 

@@ -272,12 +272,13 @@ bool TrialRunner::has_reached_goal(const Simulation& simulation) const {
 }
 
 // Runs the trial up to the time `until`. Returns false if it was cancelled, as do the functions
-// below.
-bool TrialRunner::advance(Instant until) {
+// below. `watch` is called like the predicate of `run_until`, and must return false.
+template <class Watch>
+bool TrialRunner::advance(Instant until, const Watch& watch) {
     bool found = false;
     if (chooses_value_
             ? !run_for_value(simulation_, until, false, found)
-            : simulation_.next_time() <= until && !run_until(simulation_, until, nullptr, found)) {
+            : simulation_.next_time() <= until && !run_until(simulation_, until, watch, found)) {
         return false;
     }
     simulation_.wait_until(until);
@@ -449,6 +450,14 @@ Instant TrialRunner::limit() const {
 bool TrialRunner::settle(bool& found) {
     const Instant end = baseline_.from + horizon_;
     Measures before;
+    LeadershipState leadership = leadership_state(simulation_);
+    std::int64_t sent = simulation_.messages_sent();
+    const auto note_change = [&](const Simulation& running) {
+        if (const auto now = leadership_state(running); std::exchange(leadership, now) != now) {
+            sent = running.messages_sent();
+        }
+        return false;
+    };
     for (Settling settling; simulation_.now() <= end;) {
         simulation_.settle();
         const std::optional<Instant> next = settling.next_check(simulation_);
@@ -456,14 +465,21 @@ bool TrialRunner::settle(bool& found) {
             if (!simulation_.has_endless_plan()) {
                 lower_bounds_ = grown_totals(before, simulation_.monitor().measures());
             }
+            quiet_messages_ = simulation_.messages_sent() - sent;
             return true;
         }
         before = simulation_.monitor().measures();
         // After a scheduled action, the goal comes first, as it does after the experiment's own.
         const bool seeks_goal = !next || *next <= simulation_.last_scheduled();
-        if ((next && !advance(std::min(*next, end))) ||
-            (seeks_goal && !run_to_end(simulation_, end, found))) {
+        if (next && !advance(std::min(*next, end), note_change)) {
             return false;
+        }
+        if (seeks_goal && !(found = has_reached_goal(simulation_))) {
+            if (!run_to_end(simulation_, end, found)) {
+                return false;
+            }
+            leadership = leadership_state(simulation_);
+            sent = simulation_.messages_sent();
         }
         if (next > end || (seeks_goal && !found)) {
             break;
@@ -489,6 +505,7 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
     };
     bool found = true;
     lower_bounds_ = 0;
+    quiet_messages_ = 0;
     if (baseline_.is_cut_short) [[unlikely]] {
         found = has_reached_goal(simulation_);
         lower_bounds_ = all_totals;
@@ -620,7 +637,8 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.leaderships[row] = after.leaderships - before.leaderships;
     table.leader_changes[row] = after.leader_changes - before.leader_changes;
     table.spurious_elections[row] = after.spurious_elections - before.spurious_elections;
-    table.messages[row] = baseline_.measured ? simulation_.messages_sent() - baseline_.sent : 0;
+    table.messages[row] =
+        baseline_.measured ? simulation_.messages_sent() - quiet_messages_ - baseline_.sent : 0;
     table.event_count[row] = simulation_.steps();
     table.measured[row] = baseline_.measured ? 1 : 0;
     table.censored[row] = found || experiment_->until == Until::horizon ? 0 : 1;

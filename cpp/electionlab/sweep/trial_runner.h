@@ -70,7 +70,8 @@ class TrialRunner {
     bool run_until(Simulation& simulation, Instant until, const Stop& stop, bool& found) const;
     EL_COLD bool run_for_value(Simulation& simulation, Instant until, bool stops,
                                bool& found) const;
-    EL_HOT bool advance(Instant until);
+    template <class Watch = std::nullptr_t>
+    EL_HOT bool advance(Instant until, const Watch& watch = nullptr);
     EL_COLD bool await_first_leader();
     EL_HOT bool apply_actions(std::uint64_t trial);
     EL_COLD bool settle(bool& found);
@@ -96,6 +97,8 @@ class TrialRunner {
     // the measurement starts at time 0.
     Baseline baseline_;
     std::uint16_t lower_bounds_ = 0;
+    // The messages that were sent after the last agreement, while the cluster settled.
+    std::int64_t quiet_messages_ = 0;
     // When the first member knew the chosen value, and when all did.
     mutable Instant first_decision_, all_decided_;
     std::vector<Applied>* applied_ = nullptr;

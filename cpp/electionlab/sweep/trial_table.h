@@ -74,7 +74,7 @@ struct TrialTable {
     TrialColumn<std::int64_t> leader_changes;
     /// The elections won although the last leader had not crashed, resigned or handed over.
     TrialColumn<std::int64_t> spurious_elections;
-    TrialColumn<std::int64_t> messages;     ///< number of messages sent
+    TrialColumn<std::int64_t> messages;     ///< number of messages sent until the last agreement
     TrialColumn<std::int64_t> event_count;  ///< number of events in the whole trial
     TrialColumn<std::int64_t> old_leader;   ///< the id of the leader that was lost, or 0
     TrialColumn<std::int64_t> leader;       ///< the id of the leader at the end, or 0
