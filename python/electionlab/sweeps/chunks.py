@@ -19,6 +19,7 @@ import numpy.typing as npt
 
 from electionlab._core import trial_totals
 from electionlab._util.pool import Pool
+from electionlab._util.seeds import run_seed
 from electionlab._util.validation import no_such
 from electionlab.cluster.cluster import Cluster
 from electionlab.experiments import function_name
@@ -92,7 +93,8 @@ def _run_custom(
     """
     rows: list[dict[str, Any]] = []
     for trial in range(first, first + trials):
-        given = seed + trial if work.driven is None else work.cluster(seed, trial)
+        own_seed = run_seed({"seed": seed, "trial": trial})
+        given = own_seed if work.driven is None else work.cluster(seed, trial)
         rows.append(run_custom_trial(work, given))
         if list(rows[-1]) != list(rows[0]):
             raise ValueError(

@@ -288,7 +288,7 @@ def test_viewstamped_has_no_primary_when_too_many_nodes_lost_their_state() -> No
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_a_name_a_class_and_an_object_run_with_the_same_options(name: str) -> None:
     cls = el.protocols.PROTOCOLS[name]
-    by_name, by_class, by_object = (subject_of(each).make(5, 7) for each in (name, cls, cls(5)))
+    by_name, by_class, by_object = (subject_of(each).make(5) for each in (name, cls, cls(5)))
     assert by_name == by_class == by_object
 
 
@@ -335,7 +335,8 @@ def test_every_remaining_difference_is_found() -> None:
     assert "timeout ranges" in found(wide, "bully")
     assert found(wide, wide.replace(pre_vote=True)) == []
     assert found(el.ChangRoberts(["b", "a", "c"]), "franklin") == ["ring orders"]
-    assert found(LowestLeads, "bully") == ["timeouts"]
+    with pytest.raises(ValueError, match=r"timeout_ms=None.*time_scale_ms"):
+        found(LowestLeads, "bully")
     facts = {"time_scale_ms": 600, "heartbeat_interval_ms": 200}
     declared = type("Declared", (LowestLeads,), facts)
     assert found(declared, "bully") == []
@@ -403,7 +404,7 @@ class LowestLeads(el.UserProtocol):
 @pytest.mark.slow
 def test_user_protocols_are_reported_and_compared() -> None:
     with pytest.warns(el.types.UsageWarning, match="timeouts differ"):
-        found = compare([LowestLeads(3), el.Raft(3)], runs=2, trials=3, hours=1)
+        found = compare([LowestLeads(3), el.Raft(3)], timeout_ms=500, runs=2, trials=3, hours=1)
     mine, raft = found.protocols
     assert (mine, raft) == ("LowestLeads(nodes=3)", "Raft(nodes=3)")
     assert (found.nodes, found.timeout_ms) == (3, 500)
@@ -651,7 +652,7 @@ def test_the_recovery_time_counts_unfinished_runs_as_the_slowest(patience_ms: in
     raft = el.Raft(5, election_timeout_ms=(150, 160))
     crash = {"initial_leader": 1, "actions": [el.actions.at(900, el.actions.crash("leader"))]}
     times = []
-    for seed in range(1, 42):
+    for seed in range(1, 41 * 2**64, 2**64):
         cluster = el.Cluster(raft, network=el.Network(one_way_delay_ms=(5, 10)), seed=seed, **crash)
         cluster.run(until=1000)
         cluster.restart(1)
@@ -663,3 +664,15 @@ def test_the_recovery_time_counts_unfinished_runs_as_the_slowest(patience_ms: in
     found = estimates_of(runs, 1, epochs=True)["liveness", "recovery_ms"]
     assert (found.trials, found.censored) == (41, times.count(math.inf))
     assert (found.value, found.at_least) == (min(median, patience_ms), median == math.inf)
+
+
+def test_under_the_same_crashes_the_faster_protocol_is_down_less() -> None:
+    fast, slow = (
+        el.Raft(3, election_timeout_ms=(t, 2 * t), heartbeat_interval_ms=t / 3)
+        for t in (3000, 30_000)
+    )
+    with pytest.warns(el.types.UsageWarning, match="timeouts differ"):
+        result = el.compare([fast, slow], runs=3, trials=1, hours=1, threads=1)
+    down = [1 - result.measurement(n, "time_in_agreement", "crash").value for n in result.protocols]
+    assert down[0] < down[1] / 3
+    assert "120 s" in result.heading

@@ -59,7 +59,7 @@ class CaseResult:
 
     Attributes:
         case: The case.
-        seed: The seed of the example runs. Statistics use this seed and the following ones.
+        seed: The seed of the example runs. The runs of the statistics follow from it.
         runs: The number of runs behind each statistic.
         facts: The measured values, as ``facts[setup][measure]``. A measure names its unit.
         clusters: The example runs, by label.
@@ -138,7 +138,7 @@ class Case:
         """Runs the case study, with and without the fix for its problem.
 
         Args:
-            seed: The seed of the example runs, at least 0. Statistics also use the following seeds.
+            seed: The seed of the example runs, at least 0. It also determines the statistics.
             runs: The number of runs behind each statistic, at least 1.
 
         Returns:
@@ -211,7 +211,7 @@ def median(values: npt.ArrayLike) -> float:
 def measure(
     seed: int, runs: int, play: Callable[..., T], read: Callable[[T], Mapping[str, Any]], **how: Any
 ) -> Columns:
-    """Runs the simulation ``play`` with ``runs`` consecutive seeds, and returns the measurements.
+    """Runs the simulation ``play`` with ``runs`` different seeds, and returns the measurements.
 
     ``read`` extracts the measurements from each run. ``how`` holds further arguments for ``play``.
     """
@@ -221,6 +221,6 @@ def measure(
 def count(
     seed: int, runs: int, play: Callable[..., T], holds: Callable[[T], bool], **how: Any
 ) -> int:
-    """Runs ``play`` for consecutive seeds, and counts the results for which ``holds`` is true."""
+    """Runs ``play`` with different seeds, and counts the results for which ``holds`` is true."""
     found = measure(seed, runs, play, lambda played: {"holds": holds(played)}, **how)
     return int(found["holds"].sum())

@@ -76,9 +76,7 @@ def agrees_within(cluster: Cluster, within_ms: float) -> bool:
 def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int) -> Election:
     """Measures a cold start, then an idle period without faults, and then a failover."""
     fails_over = subject.about["fails_over"]
-    cluster = Cluster(
-        subject.make(nodes, seed), network=subject.network, seed=seed, record=fails_over
-    )
+    cluster = Cluster(subject.make(nodes), network=subject.network, seed=seed, record=fails_over)
     agreed = agrees_within(cluster, patience_ms)
     first: dict[str, Any] = {
         "first_ms": cluster.now if agreed else patience_ms,
@@ -120,7 +118,7 @@ def _unpolled_failover(subject: Subject, nodes: int, patience_ms: float, seed: i
     It ends at the election instead of at agreement, because without polling some nodes never learn
     who the new leader is.
     """
-    protocol = subject.make(nodes, seed, **UNPOLLED[original_of(subject.protocol)])
+    protocol = subject.make(nodes, **UNPOLLED[original_of(subject.protocol)])
     cluster = Cluster(protocol, network=subject.network, seed=seed)
     if not cluster.run_until_leader(patience_ms):
         return Failover()
@@ -214,7 +212,7 @@ def first_messages(
 
     The count is censored if the nodes do not agree within ``patience_ms``.
     """
-    protocol = subject.make(nodes, seed, **options)
+    protocol = subject.make(nodes, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
     agreed = agrees_within(cluster, patience_ms)
     return {"sent": cluster.metrics["messages"]["sent"], "sent_censored": not agreed}

@@ -20,8 +20,8 @@ class FaultContext:
     """The settings from which the random faults of one run are generated.
 
     Attributes:
-        timeout_ms: The time scale of the faults. It is the protocol's timeout, or the length of an
-            election if the protocol elects only once.
+        timeout_ms: The time scale of the faults. It is the comparison's longest timeout, or the
+            length of an election if the protocol elects only once.
         end_ms: When the faults end.
         members: The number of nodes that take part in the election.
         actors: The number of members and services, not counting a resource.
@@ -102,7 +102,7 @@ def again(action: Action, given: FaultContext, *, every: float, lasts: float) ->
     """Repeats a fault at random times, but keeps a quorum up.
 
     ``every`` is the mean time between faults and ``lasts`` is their mean duration. Both are
-    multiples of the protocol's timeout.
+    multiples of ``given.timeout_ms``.
     """
     t = given.timeout_ms
     # A protocol with a service could lose all members but one. Keep a majority of its members up,
@@ -171,14 +171,18 @@ def _cut_once(given: FaultContext) -> dict[str, Any]:
     return {"actions": [actions.at(at_ms, split), healed]}
 
 
+#: The mean time between the crashes of the fault "crash", and their mean length, in timeouts.
+CRASHES = {"every": 4, "lasts": 2}
+
 #: The kinds of faults, in the order of the comparison table's columns.
 FAULTS: dict[str, FaultClass] = {
     fault.name: fault
     for fault in (
         FaultClass(
             "crash",
-            "a random node crashes about every 4 timeouts and is down for about 2",
-            lambda given: {"actions": [again(actions.crash("random"), given, every=4, lasts=2)]},
+            f"a random node crashes about every {CRASHES['every']} timeouts and is down for about "
+            f"{CRASHES['lasts']}",
+            lambda given: {"actions": [again(actions.crash("random"), given, **CRASHES)]},
             "a random node crashes during the election and is down for the length of one election",
             _crash_once,
         ),

@@ -38,7 +38,7 @@ class Measurement(Estimate):
         measure: The name of the measure, including its unit.
         fault: The name of the fault, or "" for none.
         nodes: The cluster size.
-        seed: The seed of the first run. The other runs use the following seeds.
+        seed: The seed of the comparison. Run i has the seed ``seed + i * 2**64``.
     """
 
     protocol: str

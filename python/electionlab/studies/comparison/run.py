@@ -20,7 +20,7 @@ from electionlab._util.validation import UsageWarning, no_such, user_stacklevel,
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 from electionlab.protocols.presets import Preset
-from electionlab.studies.comparison.faults import FAULTS
+from electionlab.studies.comparison.faults import CRASHES, FAULTS
 from electionlab.studies.comparison.measurement import Measurement, frame_of
 from electionlab.studies.comparison.runner import STEPS, Plan, ProtocolBenchmark
 from electionlab.studies.comparison.settings import timeout_of
@@ -89,7 +89,8 @@ class Comparison:
             keys are "timeouts", "heartbeats", "cluster sizes" and "ring orders".
         nodes: The cluster size, or the largest if they differ.
         timeout_ms: The silence after which a leader was suspected, or the longest if they differ.
-        seed: The seed of the first run of each measurement.
+            It is the time scale of the faults of all protocols that fail over.
+        seed: The random seed.
         runs: The number of runs per fault.
         trials: Failovers, or elections, measured at `nodes` members.
         hours: The simulated hours of rare, mixed faults.
@@ -341,7 +342,13 @@ class Comparison:
     def heading(self) -> str:
         """A description of the comparison's settings."""
         timeouts = {n: timeout_of(p) for n, p in self.settings.items() if self.fails_over(n)}
-        return (f"Timeouts in ms: {by_value(timeouts)}. " if timeouts else "") + (
+        every_ms, down_ms = (self.timeout_ms * CRASHES[key] for key in ("every", "lasts"))
+        times = (
+            f"Timeouts in ms: {by_value(timeouts)}. These protocols get the same faults, scaled to "
+            f"{self.timeout_ms:g} ms: for example, a node crashes about every {every_ms / 1000:g} "
+            f"s for {down_ms / 1000:g} s. "
+        )
+        return (times if timeouts else "") + (
             f"{self._sizes_text}, {counted(self.trials, 'election')}, "
             f"{counted(self.runs, 'run')} per fault and {self.hours} h of rare faults, from seed "
             f"{self.seed}. to_frame() and --csv give all measures, with 95 % confidence intervals."
@@ -420,11 +427,12 @@ def compare(
             and the others get that of the first object, or 5.
         timeout_ms: How long a leader may be silent before it is suspected. By default, presets and
             other protocols with times of their own keep them, and the rest get the timeout of the
-            first of those, or 5000 ms. A protocol in Python is never changed.
+            first of those, or 5000 ms. A protocol in Python is never changed, and needs this
+            argument unless it declares ``time_scale_ms``.
         runs: The number of runs per fault.
         trials: The number of elections at size ``nodes``. Other sizes get a fifth as many.
         hours: The number of one-hour runs that measure stability.
-        seed: The seed of the first run of each measurement, at least 0.
+        seed: The random seed, at least 0. Different seeds give independent samples.
         threads: The number of threads, or 0 for one per core.
         progress: Whether to show a progress bar. By default, one appears after 2 s.
 

@@ -36,13 +36,16 @@ STEPS = 2 + len(FAULTS)
 PAUSES = ("pause", "partition")
 
 _HOUR_MS = 3_600_000.0
+# How many timeouts a cluster may take to agree on a leader.
+_PATIENCE = 200
 
 
 @dataclasses.dataclass(frozen=True)
 class Plan:
     """The settings of one call to `compare`.
 
-    ``step`` is called after each measurement, to advance the progress bar.
+    ``step`` is called after each measurement, to advance the progress bar. All faults are scaled to
+    ``timeout_ms``. It is the longest timeout, because much shorter faults would test nothing.
     """
 
     nodes: int
@@ -56,8 +59,8 @@ class Plan:
 
     @property
     def patience_ms(self) -> float:
-        """How long a cluster may take to agree on a leader. The limit is 200 times `timeout_ms`."""
-        return 200 * self.timeout_ms
+        """How long a cluster may take to agree on a leader after the faults."""
+        return _PATIENCE * self.timeout_ms
 
 
 class ProtocolBenchmark:
@@ -71,10 +74,8 @@ class ProtocolBenchmark:
     """
 
     def __init__(self, subject: Subject, plan: Plan) -> None:
-        # Faults that are much shorter than a protocol's timeout would test nothing, so they follow
-        # it. Only the mixed faults are the same for all, because leader changes count per hour.
-        own = dataclasses.replace(plan, nodes=subject.protocol.nodes, timeout_ms=subject.timeout_ms)
-        self.subject, self._plan = subject, own
+        self.subject = subject
+        self._plan = dataclasses.replace(plan, nodes=subject.protocol.nodes)
         self.found: list[Measurement] = []
         fails_over = subject.about["fails_over"]
         self._measure_elections()
@@ -83,16 +84,11 @@ class ProtocolBenchmark:
         if fails_over:
             for fault in FAULTS:
                 self._measure_under_fault(
-                    fault, FAULTS[fault].during, 60 * own.timeout_ms, plan.runs
+                    fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs
                 )
             if isinstance(subject.protocol, Protocol) and subject.protocol.name in WITH_WORKLOAD:
                 self._measure_fencing()
-            self._measure_under_fault(
-                "hour",
-                lambda given: hour(dataclasses.replace(given, timeout_ms=plan.timeout_ms)),
-                _HOUR_MS,
-                plan.hours,
-            )
+            self._measure_under_fault("hour", hour, _HOUR_MS, plan.hours)
         else:
             self._measure_endings()
 
@@ -132,7 +128,7 @@ class ProtocolBenchmark:
 
     def _measure_elections(self) -> None:
         """Measures the cost and speed of undisturbed elections at each cluster size."""
-        patience_ms, trials = self._plan.patience_ms, self._plan.trials
+        patience_ms, trials = _PATIENCE * self.subject.timeout_ms, self._plan.trials
         for n in self._sizes():
             if n != self._plan.nodes:
                 trials = max(self._plan.trials // (20 if n in LARGE_SIZES else 5), 5)
@@ -187,7 +183,7 @@ class ProtocolBenchmark:
     def _fault_contexts(self, end_ms: float) -> Callable[[int], FaultContext]:
         """Returns a function that builds the `FaultContext` for a run's seed."""
         plan = self._plan
-        protocol = self.subject.make(plan.nodes, plan.seed)
+        protocol = self.subject.make(plan.nodes)
         actors, labels = actors_of(protocol), labels_of(protocol)
         return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed, labels)
 
@@ -198,7 +194,7 @@ class ProtocolBenchmark:
         plan, subject, context = self._plan, self.subject, self._fault_contexts(end_ms)
         found = self._run_seeds(
             lambda seed: trial(
-                subject.make(plan.nodes, seed),
+                subject.make(plan.nodes),
                 during(context(seed)),
                 subject.network,
                 end_ms,
@@ -240,7 +236,7 @@ class ProtocolBenchmark:
 
         def stale(resource: Resource, fault: str, seed: int) -> dict[str, float]:
             cluster = Cluster(
-                subject.make(plan.nodes, seed),
+                subject.make(plan.nodes),
                 network=subject.network,
                 resource=resource,
                 seed=seed,

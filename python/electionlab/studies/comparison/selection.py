@@ -156,7 +156,7 @@ def ending(
         whether all nodes follow one leader. If the protocol chooses a value, that takes the
         leader's place.
     """
-    protocol = subject.make(nodes, seed)
+    protocol = subject.make(nodes)
     end_ms = 4 * election_ms
     given = FaultContext(election_ms, end_ms, nodes, actors_of(protocol), seed, labels_of(protocol))
     cluster = faulty_cluster(protocol, FAULTS[fault].once(given), subject.network, seed)

@@ -183,7 +183,7 @@ class Subject:
     Attributes:
         label: Its unique name in the comparison.
         protocol: The protocol with the size and the times with which it runs.
-        timeout_ms: The time scale of its faults and waits.
+        timeout_ms: The time scale of the waits in its undisturbed elections.
         is_resizable: Whether its cost is also measured at other cluster sizes.
     """
 
@@ -215,11 +215,10 @@ class Subject:
         shuffle = self.options.get("shuffle", True)
         return shuffle is not True and bool(shuffle or self.options.get("order"))
 
-    def make(self, nodes: int, seed: int, **options: Any) -> Protocol | UserProtocol:
-        """Builds the protocol for one run. For a ring, ``seed`` decides the order of the nodes."""
+    def make(self, nodes: int, **options: Any) -> Protocol | UserProtocol:
+        """Builds the protocol with this size. Each run of a ring draws its own order."""
         if self.depends_on_order and "order" not in options and not self.has_fixed_order:
-            # Add 1 to the seed, because a shuffle seed of 0 means no shuffling.
-            options["shuffle"] = seed + 1
+            options["shuffle"] = True
         if nodes != self.protocol.nodes:
             options["nodes"] = nodes
         return self.protocol.replace(**options) if options else self.protocol

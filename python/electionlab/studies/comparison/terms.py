@@ -8,7 +8,6 @@ from typing import Any
 
 from electionlab._util.text import listed
 from electionlab._util.validation import no_such, real_number, whole_number
-from electionlab.cluster.cluster import Cluster
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, own_policy
 from electionlab.protocols.presets import Preset, presets
@@ -41,7 +40,7 @@ def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -
     size = sizes[0] if sizes else NODES
     built = [_build(each, size) for each in given]
     if timeout_ms is None:
-        common_ms = next((_scale_ms(p) for _, p in built if _has_own_times(p)), TIMEOUT_MS)
+        common_ms = next((_scale_ms(p, None) for _, p in built if _has_own_times(p)), TIMEOUT_MS)
     else:
         common_ms = real_number("timeout_ms", timeout_ms, above=0)
     subjects: list[Subject] = []
@@ -58,7 +57,8 @@ def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -
             label = f"{protocol.name} #{position + 1}"
         if not _has_own_times(protocol):
             protocol = _with_timeout(protocol, common_ms)
-        scale_ms = _scale_ms(protocol) if about_of(protocol)["fails_over"] else common_ms
+        fails_over = about_of(protocol)["fails_over"]
+        scale_ms = _scale_ms(protocol, timeout_ms) if fails_over else common_ms
         if isinstance(protocol, Protocol):
             protocol = protocol.numbered()  # the order of the labels becomes a ring's `order`
         subjects.append(Subject(label, protocol, scale_ms, is_resizable=bool(name)))
@@ -94,15 +94,15 @@ def _has_own_times(protocol: Protocol | UserProtocol) -> bool:
     )
 
 
-def _scale_ms(protocol: Protocol | UserProtocol) -> float:
-    """Returns a protocol's timeout, or the longest timer of a new cluster if it declares none."""
+def _scale_ms(protocol: Protocol | UserProtocol, timeout_ms: float | None) -> float:
+    """Returns a protocol's timeout, or the caller's ``timeout_ms`` if it declares none."""
     shortest_ms, longest_ms = timeout_of(protocol)
-    if longest_ms:
-        return shortest_ms or longest_ms
-    cluster = Cluster(protocol, seed=0, record=False)
-    cluster.run(until=0)
-    timers = [event.at_ms for event in cluster.pending if event.kind == "timer"]
-    return float(max(timers, default=TIMEOUT_MS))
+    if scale_ms := shortest_ms or longest_ms or timeout_ms:
+        return float(scale_ms)
+    raise ValueError(
+        f"timeout_ms=None: must be the time after which {protocol!r} suspects a silent leader, "
+        "because it declares no time_scale_ms; pass timeout_ms (--timeout), or declare that"
+    )
 
 
 def _with_timeout(protocol: Protocol | UserProtocol, timeout_ms: float) -> Protocol | UserProtocol:
