@@ -9,7 +9,7 @@ from electionlab.protocols import PROTOCOLS
 TARGET = Path(__file__).resolve().parents[2] / "cpp/electionlab/api/protocols.h"
 TYPES = {
     "ms": "Duration",
-    "range_ms": "DurationRange",
+    "range_ms": "Delay",
     "timeout_ms": "Delay",
     "timeouts_ms": "Value::List",
     "integer": "std::int64_t",

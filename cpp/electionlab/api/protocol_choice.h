@@ -38,7 +38,6 @@ class ProtocolChoice {
 
     void set(std::string_view option, const Value& value);
     void set(std::string_view option, Duration value) { set(option, value.to_ms()); }
-    void set(std::string_view option, DurationRange value) { set(option, Delay(value)); }
     void set(std::string_view option, const Delay& value) { set(option, value.value); }
     void set(std::string_view option, const Value::List& value) { set(option, Value(value)); }
 

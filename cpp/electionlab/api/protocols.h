@@ -45,7 +45,7 @@ struct Bully : ProtocolChoice {
     EL_SETTER(answer_timeout, "_ms", Duration)
     EL_SETTER(coordinator_timeout, "_ms", Duration)
     EL_SETTER(heartbeat_interval, "_ms", Duration)
-    EL_SETTER(leader_timeout, "_ms", Duration)
+    EL_SETTER(leader_timeout, "_ms", Delay)
     EL_SETTER(minimum_nodes, "", std::int64_t)
     EL_SETTER(announce_at_once, "", bool)
     EL_SETTER(mutations, "", Value::List)
@@ -56,7 +56,7 @@ struct Ring : ProtocolChoice {
     EL_SETTER(ack_timeout, "_ms", Duration)
     EL_SETTER(round_timeout, "_ms", Duration)
     EL_SETTER(heartbeat_interval, "_ms", Duration)
-    EL_SETTER(leader_timeout, "_ms", Duration)
+    EL_SETTER(leader_timeout, "_ms", Delay)
     EL_SETTER(shuffle, "", Value)
     EL_SETTER(mutations, "", Value::List)
 };
@@ -113,8 +113,8 @@ struct ZkRecipe : ProtocolChoice {
     explicit ZkRecipe(NodeId nodes) : ProtocolChoice("zk_recipe", nodes) {}
     EL_SETTER(session_timeout, "_ms", Duration)
     EL_SETTER(tick, "_ms", Duration)
-    EL_SETTER(connect_timeout, "_ms", DurationRange)
-    EL_SETTER(ping_interval, "_ms", DurationRange)
+    EL_SETTER(connect_timeout, "_ms", Delay)
+    EL_SETTER(ping_interval, "_ms", Delay)
     EL_SETTER(watch, "", std::string)
     EL_SETTER(step_down_on_disconnect, "", bool)
     EL_SETTER(protected_create, "", bool)
@@ -125,8 +125,8 @@ struct ZkLock : ProtocolChoice {
     explicit ZkLock(NodeId nodes) : ProtocolChoice("zk_lock", nodes) {}
     EL_SETTER(session_timeout, "_ms", Duration)
     EL_SETTER(tick, "_ms", Duration)
-    EL_SETTER(connect_timeout, "_ms", DurationRange)
-    EL_SETTER(ping_interval, "_ms", DurationRange)
+    EL_SETTER(connect_timeout, "_ms", Delay)
+    EL_SETTER(ping_interval, "_ms", Delay)
     EL_SETTER(flavour, "", std::string)
     EL_SETTER(step_down_on_disconnect, "", bool)
     EL_SETTER(fence_timeout, "_ms", Duration)
@@ -165,7 +165,7 @@ struct Lease : ProtocolChoice {
     explicit Lease(NodeId nodes) : ProtocolChoice("lease", nodes) {}
     EL_SETTER(lease_ttl, "_ms", Duration)
     EL_SETTER(renew_interval, "_ms", Duration)
-    EL_SETTER(retry_interval, "_ms", DurationRange)
+    EL_SETTER(retry_interval, "_ms", Delay)
     EL_SETTER(drift_bound_ppm, "", std::int64_t)
     EL_SETTER(count_from, "", std::string)
     EL_SETTER(durable_grants, "", bool)
@@ -195,10 +195,10 @@ struct EtcdRecipe : ProtocolChoice {
 struct Paxos : ProtocolChoice {
     explicit Paxos(NodeId nodes) : ProtocolChoice("paxos", nodes) {}
     EL_SETTER(proposers, "", Value::List)
-    EL_SETTER(propose_after, "_ms", DurationRange)
+    EL_SETTER(propose_after, "_ms", Delay)
     EL_SETTER(stagger, "_ms", Duration)
     EL_SETTER(values, "", Value::List)
-    EL_SETTER(backoff, "_ms", DurationRange)
+    EL_SETTER(backoff, "_ms", Delay)
     EL_SETTER(round_timeout, "_ms", Duration)
     EL_SETTER(learning, "", std::string)
     EL_SETTER(prepare_quorum, "", Value)
@@ -207,7 +207,7 @@ struct Paxos : ProtocolChoice {
 };
 struct MultiPaxos : ProtocolChoice {
     explicit MultiPaxos(NodeId nodes) : ProtocolChoice("multi_paxos", nodes) {}
-    EL_SETTER(failure_timeout, "_ms", DurationRange)
+    EL_SETTER(failure_timeout, "_ms", Delay)
     EL_SETTER(heartbeat_interval, "_ms", Duration)
     EL_SETTER(patience, "", std::string)
     EL_SETTER(rank_step, "_ms", Duration)

@@ -37,7 +37,7 @@ void DetectorOptions::validate() const {
 
 void DetectorOptions::derive(const Value& given) {
     if (detector == DetectorKind::fixed) {
-        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "timeout_ms", timeout);
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, timeout);
     }
 }
 

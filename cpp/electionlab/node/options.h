@@ -254,33 +254,22 @@ std::vector<std::string> late_heartbeats(Duration interval, std::string_view nam
             ", so followers may suspect a leader that is alive"};
 }
 
-/// Keeps an interval below the timeout that must outlast it, unless both are among the `given`
-/// options. A default stays as long as it fits. Otherwise the timeout is three intervals, or a
-/// range of three to six.
-template <class Timeout>
-EL_SMALL void fit_interval(const Value& given, std::string_view interval_name, Duration& interval,
-                           std::string_view timeout_name, Timeout& timeout) {
-    const Duration least = shortest_of(timeout);
-    // A tiny timeout was probably given in seconds, so the warning about it must stay.
-    if (interval < least || least < ms(3)) {
-        return;
-    }
-    if (given[interval_name].is_null()) {
-        interval = {least.ns / 3};
-    } else if (given[timeout_name].is_null()) {
-        if constexpr (requires { timeout.min; }) {
-            timeout = {capped_product(interval, 3), capped_product(interval, 6)};
-        } else {
-            timeout = capped_product(interval, 3);
-        }
-    }
-}
-
 /// Sets an option to `value`, unless its `name` is among the `given` options.
 template <class T>
 void unless_given(const Value& given, std::string_view name, T& option, const T& value) {
     if (given[name].is_null()) {
         option = value;
+    }
+}
+
+/// Shortens an interval to a third of the timeout that must outlast it, unless the interval's
+/// `name` is among the `given` options.
+template <class Timeout>
+void fit_interval(const Value& given, std::string_view name, Duration& interval,
+                  const Timeout& timeout) {
+    // A tiny timeout was probably given in seconds, so the warning about it must stay.
+    if (const Duration least = shortest_of(timeout); least >= ms(3)) {
+        unless_given(given, name, interval, std::min(interval, Duration{least.ns / 3}));
     }
 }
 

@@ -87,9 +87,6 @@ Duration SessionOptions::usual_tick() const {
 }
 
 EL_SMALL void SessionOptions::derive(const Value& given) {
-    if (tick.ns > 0 && (session_timeout.ns / 2 < tick.ns || session_timeout.ns / 20 > tick.ns)) {
-        unless_given(given, "session_timeout_ms", session_timeout, capped_product(tick, 6));
-    }
     const Duration sixth{session_timeout.ns / 6};
     unless_given(given, "tick_ms", tick, usual_tick());
     unless_given(given, "connect_timeout_ms", connect_timeout, {sixth, sixth * 2});

@@ -277,7 +277,7 @@ struct SessionOptions {
     static void describe(Self& self, Visit&& option) {
         option("session_timeout_ms", self.session_timeout,
                "How long a client may be silent before the service expires its session, rounded up "
-               "to the next tick. If the default does not fit tick_ms, it is six ticks.");
+               "to the next tick.");
         option("tick_ms", self.tick,
                "How often the service checks for silent sessions. The session timeout must be 2 to "
                "20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.");

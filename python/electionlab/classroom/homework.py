@@ -129,6 +129,6 @@ def _menu_values(protocol: Protocol, name: str) -> list[Any]:
     about = next(option for option in protocol.about["options"] if option["name"] == name)
     now = protocol.options[name]
     values = {"boolean": [False, True], "choice": about["choices"]}.get(about["type"], [])
-    if about["type"] == "ms":
+    if about["type"].endswith("ms") and isinstance(now, float):
         values = round_values(now)
     return list(variants(protocol, None, name, values))

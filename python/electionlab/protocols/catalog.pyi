@@ -26,12 +26,8 @@ class Protocol:
     nodes_as_given: int | list[Label]
     options: dict[str, Any]
     _given: list[str]
-    _preset_times: Mapping[str, Any]
     def _given_options(self) -> dict[str, Any]: ...
     def _changed_options(self) -> dict[str, Any]: ...
-    def _init_with_preset(
-        self, nodes: NodesArgument, kept: dict[str, Any], changes: dict[str, Any]
-    ) -> None: ...
     def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...
     def _topology(self) -> dict[str, Any]: ...
     def __eq__(self, other: object) -> bool: ...
@@ -209,11 +205,12 @@ class Bully(Protocol):
         answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed
             two one-way delays. Default 50.
         coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it
-            starts a new election. Must exceed answer_timeout_ms plus two one-way delays. If the
-            default is not above answer_timeout_ms, it is three times that. Default 150.
+            starts a new election. Must exceed answer_timeout_ms plus two one-way delays. If not
+            given, it is at least three times answer_timeout_ms. Default 150.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
         leader_timeout_ms: How long the leader may be silent before a node considers it dead.
-            Should exceed the heartbeat interval plus the variation in delay. Default 200.
+            From a range, a node draws a new timeout at each heartbeat. Should exceed the
+            heartbeat interval plus the variation in delay. Default 200.
         minimum_nodes: A node leads only while this many nodes follow it, including itself
             (Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms
             must exceed two one-way delays. Default 1.
@@ -242,7 +239,7 @@ class Bully(Protocol):
         answer_timeout_ms: float = 50.0,
         coordinator_timeout_ms: float = 150.0,
         heartbeat_interval_ms: float = 50.0,
-        leader_timeout_ms: float = 200.0,
+        leader_timeout_ms: float | tuple[float, float] = 200.0,
         minimum_nodes: int = 1,
         announce_at_once: bool = False,
         mutations: Collection[str] = (),
@@ -273,9 +270,10 @@ class Ring(Protocol):
             nodes. Default 600.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
         leader_timeout_ms: How long the leader may be silent before a node considers it dead.
-            Should exceed the heartbeat interval plus the variation in delay. After an election,
-            a node waits at least n ack_timeout_ms, because the winner may hear the result only
-            after the other nodes have been skipped. Default 200.
+            From a range, a node draws a new timeout at each heartbeat. Should exceed the
+            heartbeat interval plus the variation in delay. After an election, a node waits at
+            least n ack_timeout_ms, because the winner may hear the result only after the other
+            nodes have been skipped. Default 200.
 
     Needs: bounded delay, crash faults only, no partitions, a known ring.
     Cost: 2 x live messages per initiator (Theta(n^2) ids), as many acknowledgements.
@@ -303,7 +301,7 @@ class Ring(Protocol):
         ack_timeout_ms: float = 40.0,
         round_timeout_ms: float = 600.0,
         heartbeat_interval_ms: float = 50.0,
-        leader_timeout_ms: float = 200.0,
+        leader_timeout_ms: float | tuple[float, float] = 200.0,
         shuffle: bool | int = False,
         mutations: Collection[str] = (),
     ) -> None: ...
@@ -635,8 +633,7 @@ class ZkRecipe(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         session_timeout_ms: How long a client may be silent before the service expires its
-            session, rounded up to the next tick. If the default does not fit tick_ms, it is six
-            ticks. Default 300.
+            session, rounded up to the next tick. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2
             to 20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.
             Default 50.
@@ -703,8 +700,7 @@ class ZkLock(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         session_timeout_ms: How long a client may be silent before the service expires its
-            session, rounded up to the next tick. If the default does not fit tick_ms, it is six
-            ticks. Default 300.
+            session, rounded up to the next tick. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2
             to 20 ticks. If not given, it is the value nearest to 2000 that makes 6 to 20 ticks.
             Default 50.
@@ -932,8 +928,7 @@ class Lease(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last
-            request that it granted; above 0. If the default is not above renew_interval_ms, it
-            is three times that. Default 150.
+            request that it granted; above 0. Default 150.
         renew_interval_ms: Time between a holder's renewal requests. Must be below the part of
             lease_ttl_ms that the holder relies on. If not given, it is a third of lease_ttl_ms.
             Default 50.
@@ -989,19 +984,18 @@ class KubernetesLease(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         lease_duration_ms: How long the record must stay unchanged before a candidate takes
-            over; at least 1000. The record stores it rounded down to whole seconds. At 10000 or
-            less, the times that are not given shrink in proportion, unless renew_deadline_ms is
-            given. If the default is not above that, it is half as long again. Default 15000.
+            over; at least 1000. The record stores it rounded down to whole seconds. Default
+            15000.
         renew_deadline_ms: How long a leader tries to renew before it gives up; below
-            lease_duration_ms and above retry_period_ms times the jitter factor. If the default
-            is too short for that, it is five retry periods. Default 10000.
-        retry_period_ms: Time between a leader's renewals, and between retries; above 0. If the
-            default does not fit, it is a fifth of renew_deadline_ms. Default 2000.
+            lease_duration_ms and above retry_period_ms times the jitter factor. If not given,
+            it is at most two thirds of lease_duration_ms. Default 10000.
+        retry_period_ms: Time between a leader's renewals, and between retries; above 0. If not
+            given, it is at most a fifth of renew_deadline_ms. Default 2000.
         jitter_percent: A candidate adds a random delay of up to this percentage of
             retry_period_ms to each wait; at most 10000. client-go's JitterFactor of 1.2
             corresponds to 120. Default 120.
-        request_timeout_ms: How long a request to the API server may take; above 0. Default
-            5000.
+        request_timeout_ms: How long a request to the API server may take; above 0. If not
+            given, it is at most half of renew_deadline_ms. Default 5000.
 
     Needs: the API server keeps the lease; clock rates and latency bounded; no pauses.
     Cost: 2 messages per elector and RetryPeriod, 4 for an election.

@@ -24,7 +24,7 @@ class Preset:
     Attributes:
         system: The system's name, and the version that the numbers come from.
         protocol: The protocol's name in the catalogue.
-        options: Options of the protocol that differ from its defaults, the main timeout first.
+        options: Options of the protocol that differ from its defaults.
         source: Where the numbers are documented.
         differs: How the real system differs from the model with these options.
         uses_tcp: Whether the system's messages travel over TCP.
@@ -48,8 +48,8 @@ class Preset:
         Args:
             nodes: The number of members.
             log: Whether to replicate a log, which turns `Raft` into `RaftLog`. Zab always has one.
-            options: Options that add to or override the preset's. The preset's other times stay if
-                they are valid with a new main timeout, and otherwise scale with it.
+            options: Options that add to or override the preset's. The preset's other times stay as
+                they are, whereas `from_settings` changes those that belong together.
 
         Raises:
             ValueError: The catalogue does not have the protocol, the protocol has no log, or an
@@ -63,9 +63,7 @@ class Preset:
             name, own = _WITH_LOG[self.protocol], {**own, **self.log_options}
         if name not in PROTOCOLS:
             raise no_such("protocol", name, PROTOCOLS)
-        protocol = Protocol.__new__(PROTOCOLS[name])
-        protocol._preset_times = {key: own[key] for key in own if key.endswith("_ms")}
-        protocol._init_with_preset(nodes, own, options)
+        protocol = PROTOCOLS[name](nodes, **own | options)
         protocol._preset_uses_tcp = self.uses_tcp
         return protocol
 

@@ -74,7 +74,7 @@ TEST_CASE("options: a heartbeat interval that is not below the timeout gives a w
           "heartbeat_interval_ms=150.0: not below election_timeout_ms=[150.0, 300.0], so followers "
           "may suspect a leader that is alive");
     BullyOptions bully;
-    bully.heartbeat_interval = bully.leader_timeout + ms(1);
+    bully.heartbeat_interval = bully.leader_timeout.min + ms(1);
     CHECK(option_warnings(bully).size() == 1);
     DetectorOptions detector;
     detector.heartbeat_interval = detector.timeout;

@@ -8,7 +8,6 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab.sweeps import plot_text
 
 CLASSES = el.protocols.PROTOCOLS
 RINGS = [cls for cls in CLASSES.values() if "shuffle" in cls(3).options]
@@ -17,44 +16,64 @@ PROTOCOLS = {name: cls(3) for name, cls in CLASSES.items()} | {
 }
 
 
-@pytest.mark.filterwarnings("ignore:.*not below")
 @pytest.mark.parametrize("name", PROTOCOLS)
-def test_no_timeout_is_refused_because_of_an_option_that_was_not_given(name: str) -> None:
-    protocol = PROTOCOLS[name]
-    for option, time in protocol.options.items():
-        if option.endswith(("timeout_ms", "ttl_ms", "duration_ms", "tick_time_ms")):
-            for factor in (0.1, 100):
-                value = np.multiply(time, factor).tolist()
-                changed = protocol.replace(**{option: value})
-                assert changed.options[option] == pytest.approx(value)
-                assert changed.replace(**{option: time}) == protocol
-
-
-@pytest.mark.filterwarnings("error")
-@pytest.mark.parametrize("name", CLASSES)
 @pytest.mark.parametrize("factor", [0.1, 100])
-def test_any_one_time_can_be_changed_without_an_error_or_a_warning(
-    name: str, factor: float
-) -> None:
+def test_one_changed_time_works_or_the_option_to_set_is_named(name: str, factor: float) -> None:
     protocol = PROTOCOLS[name]
-    for option, time in protocol.options.items():
-        if option.endswith("_ms") and np.any(time):
-            value = np.multiply(time, factor).tolist()
+    times = {key: time for key, time in protocol.options.items() if key.endswith("_ms")}
+    for option, time in times.items():
+        value = np.multiply(time, factor).tolist()
+        try:
             changed = protocol.replace(**{option: value})
-            assert changed.options[option] == pytest.approx(value)
-            assert changed.replace(**{option: time}) == protocol
+        except (ValueError, el.types.UsageWarning) as error:
+            named = {key for key in times if key in str(error)}
+            assert named > {option}
+            continue
+        assert changed.options[option] == pytest.approx(value)
+        assert changed.replace(**{option: time}) == protocol
+        if name in el.presets:
+            for key in el.presets[name].options.keys() - {option}:
+                assert changed.options[key] == protocol.options[key]
+
+
+@pytest.mark.parametrize("name", sorted(CLASSES.keys() - {"etcd_recipe"}))  # needs whole seconds
+def test_no_option_jumps_or_objects_while_the_timeout_grows(name: str) -> None:
+    protocol = PROTOCOLS[name]
+    times = {key: t for key, t in protocol.options.items() if key.endswith("_ms") and np.all(t)}
+    for option, time in times.items():
+        if protocol.facts["time_scale_ms"] in np.ravel(time):
+            rows = [
+                protocol.replace(**{option: np.multiply(time, 1.25**k).tolist()}).options
+                for k in range(-10, 20)
+            ]
+            values = np.array([np.hstack([row[key] for key in times]) for row in rows])
+            growth = values[1:] / values[:-1]
+            assert 1 <= growth.min() <= growth.max() < 1.251
+
+
+def test_a_timeout_does_not_follow_its_interval() -> None:
+    with pytest.warns(el.types.UsageWarning, match="election_timeout_ms"):
+        assert el.Raft(3, heartbeat_interval_ms=150).options["election_timeout_ms"] == [150, 300]
+    with pytest.raises(ValueError, match="session_timeout_ms"):
+        el.ZkRecipe(3, tick_ms=2000)
+    with pytest.raises(ValueError, match="lease_ttl_ms"):
+        el.Lease(3, renew_interval_ms=10_000)
+    with pytest.raises(ValueError, match="renew_deadline_ms"):
+        el.KubernetesLease(3, retry_period_ms=20_000)
 
 
 @pytest.mark.parametrize(
     ("protocol", "option", "follows"),
     [
-        (el.Bully(3, heartbeat_interval_ms=1000), "leader_timeout_ms", 3000),
+        (el.Bully(3, leader_timeout_ms=120), "heartbeat_interval_ms", 40),
         (el.Ring(3, leader_timeout_ms=45), "heartbeat_interval_ms", 15),
-        (el.Raft(3, heartbeat_interval_ms=1000), "election_timeout_ms", [3000, 6000]),
+        (el.Raft(3, election_timeout_ms=(60, 120)), "heartbeat_interval_ms", 20),
         (el.Raft(3, election_timeout_ms=(3000, 6000)), "heartbeat_interval_ms", 50),
         (el.MultiPaxos(3, failure_timeout_ms=(45, 90)), "heartbeat_interval_ms", 15),
-        (el.ZkRecipe(3, tick_ms=2000), "session_timeout_ms", 12_000),
-        (el.Lease(3, renew_interval_ms=10_000), "lease_ttl_ms", 30_000),
+        (el.ZkRecipe(3, session_timeout_ms=12_000), "tick_ms", 2000),
+        (el.Lease(3, lease_ttl_ms=30_000), "renew_interval_ms", 10_000),
+        (el.KubernetesLease(3, lease_duration_ms=12_000), "retry_period_ms", 1600),
+        (el.KubernetesLease(3, lease_duration_ms=60_000), "retry_period_ms", 2000),
     ],
 )
 def test_a_cluster_with_one_given_time_keeps_its_leader(
@@ -69,21 +88,6 @@ def test_a_cluster_with_one_given_time_keeps_its_leader(
 def test_a_planted_bug_keeps_the_times_that_do_not_fit() -> None:
     broken = el.KubernetesLease(2, renew_deadline_ms=20_000, mutations=["retry_longer_than_ttl"])
     assert broken.options["lease_duration_ms"] == 15_000
-
-
-def test_a_sweep_names_the_options_that_follow(tmp_path: Path) -> None:
-    def described(protocol: Any, *lows: int) -> list[str]:
-        over = {"election_timeout_ms": [(low, 2 * low) for low in lows]}
-        result = el.sweep(protocol, over, trials=2, threads=1)
-        result.to_parquet(tmp_path / "result.parquet")
-        loaded = el.sweeps.Sweep.read_parquet(tmp_path / "result.parquet")
-        return [str(result), str(loaded), result._repr_html_(), plot_text.caption(result)]
-
-    assert all("heartbeat" in text for text in described(el.Raft(3), 45, 150))
-    assert not any("heartbeat" in text for text in described(el.Raft(3), 150, 300))
-    with pytest.warns(el.types.UsageWarning, match="not below"):
-        fixed = described(el.Raft(3, heartbeat_interval_ms=50), 45, 150)
-    assert not any("heartbeat" in text for text in fixed)
 
 
 def test_a_real_session_timeout_needs_no_second_option() -> None:
@@ -108,14 +112,6 @@ def test_a_given_time_stays_although_it_equals_the_default() -> None:
     assert el.sweep(lease, trials=1, threads=1).cluster(0, 0).protocol == lease
     with pytest.raises(ValueError, match="tick_ms=50"):
         el.ZkRecipe(3, tick_ms=50).replace(session_timeout_ms=6000)
-
-
-def test_a_products_times_stay_while_they_fit() -> None:
-    for make in (el.KubernetesLease, el.presets["kubernetes"].make):
-        assert make(3, lease_duration_ms=60_000).options["retry_period_ms"] == 2000
-        assert make(3, lease_duration_ms=1500).options["retry_period_ms"] == 200
-        with pytest.raises(ValueError, match="renew_deadline_ms"):
-            make(3, lease_duration_ms=1500, renew_deadline_ms=10_000)
 
 
 def test_shuffled_trials_send_the_mean_over_all_orders() -> None:

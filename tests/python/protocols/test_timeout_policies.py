@@ -391,7 +391,7 @@ def test_an_error_in_a_policy_reaches_the_caller_and_undoes_the_event() -> None:
 )
 def test_short_timeouts_are_not_held_up_by_withheld_votes(drawn: str, options: Any) -> None:
     """The failovers equal those of a cluster whose minimum is as short as the policy's."""
-    shared = {"pre_vote": True, **options}
+    shared = {"pre_vote": True, "heartbeat_interval_ms": 50, **options}
     policy = Fixed((100, 200), drawn)
     tuned = el.Raft(5, election_timeout_ms=(1000, 2000), timeout_policy=policy, **shared)
     short = el.Raft(5, election_timeout_ms=(100, 200), timeout_policy=drawn, **shared)

@@ -8,12 +8,9 @@
 namespace electionlab {
 
 EL_SMALL void BullyOptions::derive(const Value& given) {
-    fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "leader_timeout_ms",
-                 leader_timeout);
-    if (answer_timeout >= coordinator_timeout) {
-        unless_given(given, "coordinator_timeout_ms", coordinator_timeout,
-                     capped_product(answer_timeout, 3));
-    }
+    fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, leader_timeout);
+    unless_given(given, "coordinator_timeout_ms", coordinator_timeout,
+                 std::max(coordinator_timeout, capped_product(answer_timeout, 3)));
 }
 
 void BullyOptions::validate(NodeId nodes) const {
@@ -25,7 +22,7 @@ void BullyOptions::validate(NodeId nodes) const {
     positive("answer_timeout_ms", answer_timeout);
     positive("coordinator_timeout_ms", coordinator_timeout);
     positive("heartbeat_interval_ms", heartbeat_interval);
-    positive("leader_timeout_ms", leader_timeout);
+    positive("leader_timeout_ms", leader_timeout.min);
     if (minimum_nodes < 1 || minimum_nodes > nodes) {
         invalid("minimum_nodes", std::to_string(minimum_nodes),
                 "must be between 1 and " + std::to_string(nodes));
@@ -48,13 +45,13 @@ About Bully::about() {
 EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
     return {.usual_leader = UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
-            .time_scale = options.leader_timeout,
+            .time_scale = options.leader_timeout.max,
             .election_time = options.answer_timeout + options.coordinator_timeout,
             .detection_timer = "leader",
             .reply_timeout = {options.answer_timeout, "answer timeout"},
             // A leader that needs a minimum of nodes also depends on their replies.
             .deadlines = {.heartbeat =
-                              options.minimum_nodes > 1 ? Duration{} : options.leader_timeout}};
+                              options.minimum_nodes > 1 ? Duration{} : options.leader_timeout.min}};
 }
 
 View Bully::view(const State& s, const Context& ctx) {
@@ -334,7 +331,7 @@ void Bully::follow(State& s, const Context& ctx, NodeId leader, Effects& effects
     if (s.memory.missed != leader) {
         s.memory.missed = no_node;
     }
-    effects.set_timer(Timer::leader, TimerSpec::fixed(ctx.options.leader_timeout));
+    effects.set_timer(Timer::leader, TimerSpec::between(ctx.options.leader_timeout));
 }
 
 EL_PROTOCOL(bully, Bully)

@@ -35,6 +35,7 @@
 
 #include "electionlab/node/mutations.h"
 #include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/leader_timeout.h"
 
 namespace electionlab {
 
@@ -57,7 +58,7 @@ struct BullyOptions {
     Duration answer_timeout = ms(50);
     Duration coordinator_timeout = ms(150);
     Duration heartbeat_interval = ms(50);
-    Duration leader_timeout = ms(200);
+    LeaderTimeout leader_timeout{{ms(200), ms(200)}};
     NodeId minimum_nodes = 1;
     bool announce_at_once = false;
     Mutations<BullyMutation> mutations;
@@ -69,13 +70,14 @@ struct BullyOptions {
                "delays.");
         option("coordinator_timeout_ms", self.coordinator_timeout,
                "How long a node waits for COORDINATOR after an OK before it starts a new election. "
-               "Must exceed answer_timeout_ms plus two one-way delays. If the default is not above "
-               "answer_timeout_ms, it is three times that.");
+               "Must exceed answer_timeout_ms plus two one-way delays. If not given, it is at "
+               "least three times answer_timeout_ms.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0.");
         option("leader_timeout_ms", self.leader_timeout,
-               "How long the leader may be silent before a node considers it dead. Should exceed "
-               "the heartbeat interval plus the variation in delay.");
+               "How long the leader may be silent before a node considers it dead. From a range, "
+               "a node draws a new timeout at each heartbeat. Should exceed the heartbeat "
+               "interval plus the variation in delay.");
         option("minimum_nodes", self.minimum_nodes,
                "A node leads only while this many nodes follow it, including itself "
                "(Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms "

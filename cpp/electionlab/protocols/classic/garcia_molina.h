@@ -53,8 +53,7 @@ struct GarciaMolinaOptions {
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given) {
-        fit_interval(given, "check_interval_ms", check_interval, "coordinator_timeout_ms",
-                     coordinator_timeout);
+        fit_interval(given, "check_interval_ms", check_interval, coordinator_timeout);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         if (check_interval < coordinator_timeout) {

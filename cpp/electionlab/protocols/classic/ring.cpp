@@ -26,7 +26,7 @@ void RingOptions::validate(NodeId nodes) const {
     positive("ack_timeout_ms", ack_timeout);
     positive("round_timeout_ms", round_timeout);
     positive("heartbeat_interval_ms", heartbeat_interval);
-    positive("leader_timeout_ms", leader_timeout);
+    positive("leader_timeout_ms", leader_timeout.min);
 }
 
 About Ring::about() {
@@ -43,13 +43,13 @@ About Ring::about() {
 EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {
     return {.usual_leader = UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
-            .time_scale = options.leader_timeout,
+            .time_scale = options.leader_timeout.max,
             .election_time =
                 std::max(options.round_timeout, capped_product(options.ack_timeout, 2 * nodes)),
             .detection_timer = "leader",
             .drawn_option = options.drawn_option(),
             .reply_timeout = {options.ack_timeout, "ack timeout"},
-            .deadlines = {.heartbeat = options.leader_timeout}};
+            .deadlines = {.heartbeat = options.leader_timeout.min}};
 }
 
 Value Ring::Unacknowledged::to_value() const {
@@ -219,14 +219,15 @@ void Ring::follow(State& s, const Context& ctx, NodeId leader, Effects& effects)
     follow(s, ctx, leader, ctx.options.first_heartbeat_timeout(ctx.members), effects);
 }
 
-void Ring::follow(State& s, const Context& ctx, NodeId leader, Duration timeout, Effects& effects) {
+void Ring::follow(State& s, const Context& ctx, NodeId leader, DurationRange timeout,
+                  Effects& effects) {
     const bool led_before = !s.memory.electing && s.memory.leader == ctx.self;
     s.memory.electing = false;
     s.memory.leader = leader;
     effects.cancel_timer(Timer::round);
     if (leader != ctx.self) {
         effects.cancel_timer(Timer::heartbeat);
-        effects.set_timer(Timer::leader, TimerSpec::fixed(timeout));
+        effects.set_timer(Timer::leader, TimerSpec::between(timeout));
     } else if (!led_before) {
         effects.cancel_timer(Timer::leader);
         effects.broadcast(Heartbeat{});

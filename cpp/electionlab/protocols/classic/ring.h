@@ -30,6 +30,7 @@
 #include "electionlab/node/mutations.h"
 #include "electionlab/node/protocol.h"
 #include "electionlab/protocols/classic/id_ring.h"
+#include "electionlab/protocols/classic/leader_timeout.h"
 
 namespace electionlab {
 
@@ -49,7 +50,7 @@ struct RingOptions : RingOrder {
     Duration ack_timeout = ms(40);
     Duration round_timeout = ms(600);
     Duration heartbeat_interval = ms(50);
-    Duration leader_timeout = ms(200);
+    LeaderTimeout leader_timeout{{ms(200), ms(200)}};
     Mutations<RingMutation> mutations;
 
     template <class Self, class Visit>
@@ -66,8 +67,9 @@ struct RingOptions : RingOrder {
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0.");
         option("leader_timeout_ms", self.leader_timeout,
-               "How long the leader may be silent before a node considers it dead. Should exceed "
-               "the heartbeat interval plus the variation in delay. After an election, a node "
+               "How long the leader may be silent before a node considers it dead. From a range, "
+               "a node draws a new timeout at each heartbeat. Should exceed the heartbeat "
+               "interval plus the variation in delay. After an election, a node "
                "waits at least n ack_timeout_ms, because the winner may hear the result only after "
                "the other nodes have been skipped.");
         option("shuffle", self.shuffle, Shuffle::doc);
@@ -76,8 +78,7 @@ struct RingOptions : RingOrder {
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given) {
-        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "leader_timeout_ms",
-                     leader_timeout);
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, leader_timeout);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "leader_timeout_ms", leader_timeout);
@@ -86,8 +87,9 @@ struct RingOptions : RingOrder {
     /// Returns how long a node waits for a new leader's first heartbeat. The wait can exceed
     /// `leader_timeout`, because the winner does not know at once that it has won. The announcement
     /// must first travel around the ring to the winner.
-    [[nodiscard]] Duration first_heartbeat_timeout(NodeId members) const {
-        return std::max(leader_timeout, ack_timeout * std::int64_t{members});
+    [[nodiscard]] DurationRange first_heartbeat_timeout(NodeId members) const {
+        const Duration least = std::max(leader_timeout.min, ack_timeout * std::int64_t{members});
+        return {least, least + (leader_timeout.max - leader_timeout.min)};
     }
     /// Returns how long a node waits for an election to end. The wait covers at least two trips
     /// around the ring, because with a shorter wait, elections could restart forever without
@@ -190,7 +192,7 @@ struct Ring {
     static void join_election(State& s, const Context& ctx, Effects& effects);
     static void announce(State& s, const Context& ctx, const IdList& visited, Effects& effects);
     static void follow(State& s, const Context& ctx, NodeId leader, Effects& effects);
-    static void follow(State& s, const Context& ctx, NodeId leader, Duration timeout,
+    static void follow(State& s, const Context& ctx, NodeId leader, DurationRange timeout,
                        Effects& effects);
     static void forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects);
     static void skip_successor(State& s, const Context& ctx, Effects& effects);

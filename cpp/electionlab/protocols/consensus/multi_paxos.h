@@ -67,8 +67,7 @@ struct MultiPaxosOptions {
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
     void derive(const Value& given) {
-        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "failure_timeout_ms",
-                     failure_timeout);
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, failure_timeout);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "failure_timeout_ms", failure_timeout);

@@ -65,8 +65,7 @@ struct ViewstampedOptions {
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
     void derive(const Value& given) {
-        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "primary_timeout_ms",
-                     primary_timeout);
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, primary_timeout);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "primary_timeout_ms", primary_timeout);

@@ -54,7 +54,7 @@ struct OmegaOptions {
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given) {
-        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "timeout_ms", timeout);
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, timeout);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "timeout_ms", timeout);

@@ -74,7 +74,7 @@ struct SwimOptions {
     }
     void validate(NodeId nodes) const;
     void derive(const Value& given) {
-        fit_interval(given, "ping_timeout_ms", ping_timeout, "period_ms", period);
+        fit_interval(given, "ping_timeout_ms", ping_timeout, period);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         if (ping_timeout < period) {

@@ -60,28 +60,17 @@ K::Record own_record(const K::Context& ctx, std::int64_t process, Instant now) {
 }  // namespace
 
 EL_SMALL void KubernetesOptions::derive(const Value& given) {
-    // The flags of Kubernetes are independent of each other, so a default stays as long as it fits.
-    const std::int64_t percent = std::clamp<std::int64_t>(jitter_percent, 0, 10'000);
-    const auto retries_too_late = [&] {
-        return renew_deadline.ns <= retry_period.ns / 100 * percent;
+    const auto at_most = [&](std::string_view name, Duration& option, std::int64_t ns) {
+        // `validate` must blame the time that was given as 0, and not one that follows it.
+        if (ns > 0) {
+            unless_given(given, name, option, std::min(option, Duration{ns}));
+        }
     };
-    if (!given["retry_period_ms"].is_null() && retries_too_late()) {
-        unless_given(given, "renew_deadline_ms", renew_deadline, capped_product(retry_period, 5));
+    if (!mutations.has(KubernetesMutation::retry_longer_than_ttl)) {
+        at_most("renew_deadline_ms", renew_deadline, lease_duration.ns * 2 / 3);
     }
-    const bool must_fit = !mutations.has(KubernetesMutation::retry_longer_than_ttl);
-    if (must_fit && lease_duration <= renew_deadline) {
-        unless_given(given, "lease_duration_ms", lease_duration,
-                     capped_product({renew_deadline.ns / 2}, 3));
-    }
-    const bool is_short =
-        must_fit && lease_duration <= renew_deadline && given["renew_deadline_ms"].is_null();
-    if (is_short) {
-        renew_deadline = {lease_duration.ns * 2 / 3};
-        unless_given(given, "request_timeout_ms", request_timeout, {renew_deadline.ns / 2});
-    }
-    if (renew_deadline.ns > 0 && (is_short || retries_too_late())) {
-        unless_given(given, "retry_period_ms", retry_period, {renew_deadline.ns / 5});
-    }
+    at_most("retry_period_ms", retry_period, renew_deadline.ns / 5);
+    at_most("request_timeout_ms", request_timeout, renew_deadline.ns / 2);
 }
 
 void KubernetesOptions::validate(NodeId) const {

@@ -60,21 +60,20 @@ struct KubernetesOptions {
     static void describe(Self& self, Visit&& option) {
         option("lease_duration_ms", self.lease_duration,
                "How long the record must stay unchanged before a candidate takes over; at least "
-               "1000. The record stores it rounded down to whole seconds. At 10000 or less, the "
-               "times that are not given shrink in proportion, unless renew_deadline_ms is given. "
-               "If the default is not above that, it is half as long again.");
+               "1000. The record stores it rounded down to whole seconds.");
         option("renew_deadline_ms", self.renew_deadline,
                "How long a leader tries to renew before it gives up; below lease_duration_ms and "
-               "above retry_period_ms times the jitter factor. If the default is too short for "
-               "that, it is five retry periods.");
+               "above retry_period_ms times the jitter factor. If not given, it is at most two "
+               "thirds of lease_duration_ms.");
         option("retry_period_ms", self.retry_period,
-               "Time between a leader's renewals, and between retries; above 0. If the default "
-               "does not fit, it is a fifth of renew_deadline_ms.");
+               "Time between a leader's renewals, and between retries; above 0. If not given, it "
+               "is at most a fifth of renew_deadline_ms.");
         option("jitter_percent", self.jitter_percent,
                "A candidate adds a random delay of up to this percentage of retry_period_ms to "
                "each wait; at most 10000. client-go's JitterFactor of 1.2 corresponds to 120.");
         option("request_timeout_ms", self.request_timeout,
-               "How long a request to the API server may take; above 0.");
+               "How long a request to the API server may take; above 0. If not given, it is at "
+               "most half of renew_deadline_ms.");
         option("release_on_cancel", self.release_on_cancel,
                "Whether a leader that stops clears the record, so that its successor does not have "
                "to wait.");

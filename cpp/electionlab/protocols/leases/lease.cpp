@@ -15,7 +15,6 @@ bool is_manager(const Lease::Context& ctx) { return ctx.self == manager(ctx); }
 }  // namespace
 
 EL_SMALL void LeaseOptions::derive(const Value& given) {
-    fit_interval(given, "renew_interval_ms", renew_interval, "lease_ttl_ms", lease_ttl);
     const Duration fifth{lease_ttl.ns / 5};
     unless_given(given, "renew_interval_ms", renew_interval, {lease_ttl.ns / 3});
     unless_given(given, "retry_interval_ms", retry_interval, {fifth, fifth * 2});

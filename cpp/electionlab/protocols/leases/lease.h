@@ -46,8 +46,7 @@ struct LeaseOptions {
     static void describe(Self& self, Visit&& option) {
         option("lease_ttl_ms", self.lease_ttl,
                "How long a lease lasts on the manager's clock, counted from the last request that "
-               "it granted; above 0. If the default is not above renew_interval_ms, it is three "
-               "times that.");
+               "it granted; above 0.");
         option("renew_interval_ms", self.renew_interval,
                "Time between a holder's renewal requests. Must be below the part of lease_ttl_ms "
                "that the holder relies on. If not given, it is a third of lease_ttl_ms.");

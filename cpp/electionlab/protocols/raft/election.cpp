@@ -170,10 +170,14 @@ EL_SMALL void RaftOptions::validate(NodeId nodes) const {
     }
     const bool quantised = timeout_policy == TimeoutPolicy::quantised ||
                            timeout_policy == TimeoutPolicy::quantised_per_term;
-    if (extensions.stickiness_by_ticks && (!quantised || election_timeout.min < tick * 2)) {
+    if (extensions.stickiness_by_ticks && !quantised) {
         invalid("stickiness_by_ticks", "True",
-                "needs timeout_policy='quantised' or 'quantised_per_term', and an "
-                "election_timeout_ms of at least two ticks");
+                "needs timeout_policy='quantised' or 'quantised_per_term'");
+    }
+    if (extensions.stickiness_by_ticks && election_timeout.min < tick * 2) {
+        invalid("tick_ms", show(tick.to_ms()),
+                "must be at most half the minimum of election_timeout_ms, because "
+                "stickiness_by_ticks is on");
     }
 }
 

@@ -121,8 +121,7 @@ struct RaftOptions {
     void validate(NodeId nodes) const;
     void prepare(NodeId);
     void derive(const Value& given) {
-        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, "election_timeout_ms",
-                     election_timeout);
+        fit_interval(given, "heartbeat_interval_ms", heartbeat_interval, election_timeout);
     }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "election_timeout_ms", election_timeout);

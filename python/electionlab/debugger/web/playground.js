@@ -159,10 +159,9 @@ export class Playground {
             else values[name] = value;
         };
         if (timeout) set(options, timeout.option, ms, String(ms) === String(timeout.default));
-        // If the two do not fit and one is left out, the engine would change that one.
+        // If the interval is left out, the engine shortens it to a third of the timeout.
         for (const [name, interval] of Object.entries(timeout?.heartbeats ?? {})) {
-            if ([ms].flat()[0] > interval) continue;
-            Object.assign(options, { [timeout.option]: ms, [name]: interval });
+            if ([ms].flat()[0] < 3 * interval) options[name] = interval;
         }
         if (bugs !== initial.bugs) set(options, "mutations", [bugs], !bugs);
         if (String(delay) !== String(initial.delay)) network.one_way_delay_ms = delay;

@@ -42,13 +42,13 @@ def _raft_bound_ms(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _bully_bound_ms(o: Options, n: int, faults_ms: float) -> float:
-    longest = max(o["leader_timeout_ms"], o["coordinator_timeout_ms"])
+    longest = max(_upper_end(o["leader_timeout_ms"]), o["coordinator_timeout_ms"])
     return float(longest + o["answer_timeout_ms"] + 2 * D)
 
 
 def _ring_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     k, once = o["ack_timeout_ms"], n * D
-    silence = max(o["leader_timeout_ms"], n * k)
+    silence = max(_upper_end(o["leader_timeout_ms"]), n * k)
     return float(D + max(2 * once + silence, o["round_timeout_ms"], 2 * n * k) + 2 * once)
 
 
