@@ -187,7 +187,11 @@ nodes = 3
 trials = 10
 seed = 1
 measures = ["agreed_ms"]
-faults = [{ action = "at", at_ms = 5, do = { action = "crash", node = 1 } }]
+tolerated_per_month = 1
+faults = [
+  { action = "at", at_ms = 5, do = { action = "crash", node = 1 } },
+  { action = "at_random", every_ms = 900, repair_after_ms = [5, 9], do = { action = "cut" } },
+]
 [options]
 pre_vote = true
 [experiment]
