@@ -131,23 +131,26 @@ def model(case: Case) -> tuple[Any, el.Network, list[Any]]:
     return protocol, network, [pauses]
 
 
-def prediction(case: Case) -> dict[str, Any]:
-    """The elections in all rounds together, by the rate and by plain simulation of 200 rounds."""
+def prediction(case: Case, count_events: int | None) -> dict[str, Any]:
+    """The elections in all rounds together."""
     protocol, network, faults = model(case)
-    rate = el.sweeps.spurious_elections(protocol, network, faults=faults, seed=1)
-    wait = el.experiments.schedule([], until="horizon", horizon_ms=1000 * ROUND_S)
-    runs = el.sweep(protocol, experiment=wait, network=network, faults=faults, trials=200, seed=1)
+    rate = el.sweeps.spurious_elections(
+        protocol, network, faults=faults, count_events=count_events, seed=1
+    )
     months = ROUNDS * ROUND_S / MONTH_S
     return {
         **{name: getattr(rate, name) * months for name in ("value", "low", "high")},
         "at_most": bool(rate.at_most),
         "warning": rate.warning,
-        "simulated": ROUNDS * float(runs.column("spurious_elections").mean()),
     }
 
 
 def predict() -> None:
-    found = {str(case): prediction(case) for case in CASES}
+    """The default call counts such frequent elections, so the method for rare ones is added."""
+    found = {
+        str(case): {"default": prediction(case, None), "uncounted": prediction(case, 0)}
+        for case in CASES
+    }
     (DATA / "predicted.json").write_text(json.dumps(found, indent=1) + "\n")
 
 
@@ -293,19 +296,23 @@ def interval(counts: Sequence[int]) -> tuple[float, float]:
     return max(0, min(low, total - half)), max(stats.gamma.ppf(0.975, total + 1), total + half)
 
 
+def _cell(said: dict[str, Any], real: int) -> str:
+    value = said["high" if said["at_most"] else "value"]
+    factor = f" ({value / real:.2f}x)" if real else ""
+    return f"{'<=' * said['at_most']}{value:.{int(0 < value < 10)}f}{factor}"
+
+
 def table() -> None:
     """Prints the recorded counts beside the recorded predictions."""
     rounds = [json.loads(line) for line in (DATA / "measured.jsonl").read_text().splitlines()]
     if len(rounds) != ROUNDS:
         sys.exit(f"only {len(rounds)} of {ROUNDS} rounds were measured")
-    print(f"{'':52}{'real':17}predicted  factor  simulated")
+    print(f"{'':52}{'real':16}{'predicted':16}without counting")
     for name, said in json.loads((DATA / "predicted.json").read_text()).items():
         counts = [each["elections"][name] for each in rounds]
         real = "{} [{:.0f}, {:.0f}]".format(sum(counts), *interval(counts))
-        value = said["high" if said["at_most"] else "value"]
-        predicted = f"{'<= ' * said['at_most']}{value:.0f}"
-        factor = f"{value / sum(counts):.2f}" if sum(counts) else "-"
-        print(f"{name:52}{real:17}{predicted:>9}{factor:>8}{said['simulated']:11.0f}")
+        default, uncounted = (_cell(said[key], sum(counts)) for key in ("default", "uncounted"))
+        print(f"{name:52}{real:16}{default:16}{uncounted}")
     print("worst scheduling lag of each round, in ms:", *(each["worst_lag_ms"] for each in rounds))
 
 
