@@ -5,10 +5,12 @@ bench/accuracy/record_faults.py makes the recordings.
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import math
 import random
 import sys
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -69,6 +71,48 @@ def print_failovers() -> None:
     for run in CRASHES:
         real, model, late = failovers(run)
         print(f"{_name(run):15}{real.trials:7}  {_text(real):22}{_text(model):22}{late}")
+
+
+# --- the rate of spurious elections ---------------------------------------------------------------
+
+#: The runs whose faults are pauses or cuts. A refusing or slow API server is neither.
+SILENCES = [
+    *ETCD["runs"],
+    ETCD["equal_pauses"],
+    *(run for run in CLIENT_GO["runs"] if run["fault"] == "silent"),
+]
+
+
+def elections(run: Run) -> tuple[Estimate, Estimate]:
+    """How many of 100 faults deposed the real leader, and the rate for 100 faults a month."""
+    if "setting" in run:
+        took_ms, length = run["took_ms"], tuple(CLIENT_GO["outage_ms"])
+        fault = el.actions.cut([1, 2, 3], 4)
+    else:
+        took_ms = [ms for _, of_leader, ms in run["pauses"] if of_leader]
+        fault = el.actions.pause("leader")
+        length = el.delays.percentiles({p: ETCD["pause_ms"][f"p{p}"] for p in (50, 99)})
+        if run is ETCD["equal_pauses"]:
+            length = 2 * (float(np.median([ms for ms, _, _ in run["pauses"]])),)
+    faults = el.actions.at_random(fault, every_ms=30 * 86_400_000 / 100, repair_after_ms=length)
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "The rate is only an upper bound")
+        rate = el.sweeps.spurious_elections(
+            _protocol(run), LOOPBACK, faults=faults, count_events=0, seed=1
+        )
+    real = estimate(np.array([ms is not None for ms in took_ms]), "share")
+    percent = {name: 100 * getattr(real, name) for name in ("value", "low", "high")}
+    return dataclasses.replace(real, **percent), rate
+
+
+def print_elections() -> None:
+    """Prints the real and the predicted elections for 100 faults."""
+    print(f"{'':28}faults  {'real':14}predicted")
+    for run in SILENCES:
+        real, rate = elections(run)
+        name = _name(run) + ", equal pauses" * (run is ETCD["equal_pauses"])
+        predicted = f"at most {rate.high:.0f}" if rate.at_most else _text(rate)
+        print(f"{name:28}{real.trials:6}  {_text(real):14}{predicted}")
 
 
 # --- the same faults in the simulator -------------------------------------------------------------

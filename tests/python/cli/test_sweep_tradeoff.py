@@ -44,6 +44,7 @@ def command(text: str, options: str = "", code: int = 0) -> Any:
     return result
 
 
+@pytest.mark.slow
 def test_a_file_gives_the_table_the_figure_and_the_trials() -> None:
     printed = command(TRADEOFF, "--plot t.svg --out t.parquet").stdout
     assert re.search(r"^-> 1,?000.*best$", printed, re.M)
