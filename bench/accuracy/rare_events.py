@@ -258,9 +258,9 @@ def elections(events: int, seed: int, **arguments: Any) -> tuple[int, float]:
     cluster = el.Cluster(**arguments, seed=seed, record=False)
     # The first terms are not typical of a month, in which the long terms take most of the time.
     cluster.run(max_events=events // 5)
-    start_ms, before = cluster.now, cluster.metrics["leaderships"]
+    start_ms, before = cluster.now, cluster.metrics["spurious_elections"]
     cluster.run(max_events=events - events // 5)
-    return cluster.metrics["leaderships"] - before, (cluster.now - start_ms) / MONTH_MS
+    return cluster.metrics["spurious_elections"] - before, (cluster.now - start_ms) / MONTH_MS
 
 
 def count_spurious(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> Case | None:

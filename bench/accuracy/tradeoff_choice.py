@@ -4,7 +4,7 @@
     python bench/accuracy/tradeoff_choice.py --cost
 
 The networks are harsh and the limits generous, so that every rate near the limit can be counted.
-With --cost, it measures the CPU time of 30 ranges on five regions instead.
+With --cost, it measures the CPU time of 30 ranges on five regions, with TCP and pauses.
 """
 
 from __future__ import annotations
@@ -29,6 +29,8 @@ PINGS = {
     "brazil": {"tokyo": 264},
 }
 REGIONS = [*PINGS, "tokyo"]
+#: On these harsh networks, the default limit would rule out every setting of Bully.
+TWO_LEADERS = 0.5
 
 
 def lossy(loss: float, **more: Any) -> el.Network:
@@ -36,15 +38,15 @@ def lossy(loss: float, **more: Any) -> el.Network:
 
 
 def tcp(loss: float) -> el.Network:
-    return lossy(loss, retransmission_timeout_ms=200)
+    return lossy(loss, transport="tcp")
 
 
-def regions(loss: float, retransmission_timeout_ms: float | None = 300) -> el.Network:
+def regions(loss: float, transport: Any = "tcp") -> el.Network:
     return lossy(
         loss,
         round_trip_ms=PINGS,
         jitter_ms=el.delays.lognormal(1, 1),
-        retransmission_timeout_ms=retransmission_timeout_ms,
+        transport=transport,
     )
 
 
@@ -83,7 +85,9 @@ CASES = {
         3000,
     ),
     "Raft, regions, TCP": Case(raft(REGIONS, heartbeat_interval_ms=100), LONG, regions(0.01), 5000),
-    "Raft, regions": Case(raft(REGIONS, heartbeat_interval_ms=100), LONG, regions(0.1, None), 1000),
+    "Raft, regions": Case(
+        raft(REGIONS, heartbeat_interval_ms=100), LONG, regions(0.1, "udp"), 1000
+    ),
     "Raft, PreVote": Case(raft(3, pre_vote=True, check_quorum=True), SHORT, lossy(0.15), 5000),
     "Raft, samples": Case(raft(3), SHORT, el.Network(one_way_delay_ms=SAMPLES, fifo=True), 10_000),
     "Raft, histogram": Case(raft(3), SHORT, el.Network(one_way_delay_ms=BUCKETS, fifo=True), 4000),
@@ -124,9 +128,9 @@ def count(case: Case, ms: float, seed: int, events: int, trials: int) -> Counted
     protocol, how = case.protocol(ms), {"network": case.network, "machine": case.machine}
     cluster = el.Cluster(protocol, **how, seed=seed, record=False)
     cluster.run(max_events=events // 20)
-    start_ms, before = cluster.now, cluster.metrics["leaderships"]
+    start_ms, before = cluster.now, cluster.metrics["spurious_elections"]
     cluster.run(max_events=events)
-    n, months = cluster.metrics["leaderships"] - before, (cluster.now - start_ms) / MONTH_MS
+    n, months = cluster.metrics["spurious_elections"] - before, (cluster.now - start_ms) / MONTH_MS
     counts = [stats.gamma.ppf(0.025, n) if n else 0, n, stats.gamma.ppf(0.975, n + 1)]
     runs = el.sweep(protocol, **how, trials=trials, seed=seed, progress=False)
     times = runs.column("agreed_ms", measured=True)
@@ -156,13 +160,13 @@ def compare(
             network=case.network,
             machine=case.machine,
             tolerated_per_month=case.tolerated,
+            tolerated_split_brain=TWO_LEADERS,
             trials=trials,
             seed=seed,
             progress=False,
             **effort,
         ).best
         counts = {ms: count(case, ms, seed + 1, events, trials) for ms in case.values_ms}
-    safest = min(one.two_leaders for one in counts.values())
 
     def acceptable(end: int) -> list[float]:
         """The settings that are perhaps (0), probably (1) or surely (2) acceptable."""
@@ -171,8 +175,7 @@ def compare(
             for ms, one in counts.items()
             if one.finishes
             and one.rate[end] <= case.tolerated
-            and one.two_leaders - safest
-            <= (4.5, 3, 1.5)[end] * np.sqrt((one.two_leaders + safest) / trials)
+            and one.two_leaders <= TWO_LEADERS + (1 - end) * 2 / np.sqrt(trials)
         ]
 
     marked = best.values["ms"] if best else None
@@ -183,13 +186,18 @@ def compare(
 
 
 def cost(seed: int) -> None:
-    start = time.process_time()
+    start, lengths = time.process_time(), el.delays.percentiles({50: 20, 99: 300})
     result = el.sweeps.tradeoff(
         lambda low, width: el.Raft(
             REGIONS, election_timeout_ms=(low, low + width), heartbeat_interval_ms=100
         ),
         {"low": [300, 500, 750, 1000, 1500, 2500], "width": [100, 250, 500, 1000, 2000]},
         network=regions(0.001),
+        faults=[
+            el.actions.at_random(
+                el.actions.pause("random"), every_ms=720_000, repair_after_ms=lengths
+            )
+        ],
         seed=seed,
     )
     print(f"{result}\n\n{time.process_time() - start:.0f} CPU seconds")

@@ -121,6 +121,9 @@ def test_split_votes_and_spurious_elections_are_as_frequent_as_predicted() -> No
     assert book.ours == pytest.approx(book.real, rel=0.2)
     best = [run.choice.best.values for run in (book, changed["tolerated_per_month=200"])]
     assert [values["election_timeout_ms"] for values in best] == [(200, 350), (150, 300)]
+    assert 3e5 < book.over_tcp.value / book.real < 3e6
+    best = [run.realistic.best.values for run in (book, changed["faults=[]"])]
+    assert [values["election_timeout_ms"] for values in best] == [(1600, 1900), (800, 1100)]
 
 
 def test_only_intersecting_quorums_refuse_a_second_leader() -> None:

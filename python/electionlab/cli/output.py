@@ -18,6 +18,7 @@ from electionlab._util import system
 from electionlab._util.json_data import json_value
 from electionlab._util.progress import partial_result
 from electionlab._util.untrusted import for_spreadsheet, shown
+from electionlab.model.network import describe_transport
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -207,7 +208,8 @@ def _print_run(
             document["rows"] = list(trace)
         print_json(document)
     else:
-        typer.echo(f"{cluster.protocol!r}, seed {cluster.seed}\n")
+        loss = describe_transport([cluster.config["network"]])
+        typer.echo(f"{cluster.protocol!r}, {loss and f'{loss}, '}seed {cluster.seed}\n")
         if not quiet:
             for line in narrate(trace, routine=show_routine):
                 typer.echo(line)

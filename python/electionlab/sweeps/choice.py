@@ -247,6 +247,7 @@ class Tradeoff:
     def _rows(self) -> list[tuple[str, ...]]:
         """Returns the table's cells, with the heading first."""
         columns = [[name, *cells] for name, cells in plot_text.value_columns(self.sweep).items()]
+        columns += self.sweep._unswept_columns()
         failover = plot_text.with_unit(*plot_text.statistic_of(self.measure, self.statistic))
         columns.append([failover, *(cell(s.failover_ms, _milliseconds) for s in self.settings)])
         columns.append(["spurious a month", *map(self._rate_text, self.settings)])
@@ -336,15 +337,16 @@ class Tradeoff:
     def to_frame(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per setting.
 
-        The columns are the swept parameters, ``failover_ms``, ``spurious_per_month``,
+        The columns are the swept parameters and the times that change with them,
+        ``failover_ms``, ``spurious_per_month``,
         ``split_brain``, ``largest_cause`` and ``verdict``. Each estimate has columns with ``_low``
         and ``_high`` for its interval. ``failover_at_least`` and ``spurious_at_most`` mark bounds.
         """
         import pandas as pd
 
-        records = []
-        for one, said in zip(self.settings, self._verdicts(), strict=True):
-            record = dict(one.values)
+        records, unswept = [], self.sweep._unswept_values()
+        for k, (one, said) in enumerate(zip(self.settings, self._verdicts(), strict=True)):
+            record = one.values | {n: own[k] for n, own in unswept.items() if n not in one.values}
             for name, unit, found in (
                 ("failover", "_ms", one.failover_ms),
                 ("spurious", "_per_month", one.spurious_per_month),

@@ -14,6 +14,7 @@ from electionlab.experiments import worst_link
 from electionlab.protocols.catalog import Protocol
 from electionlab.sweeps.points import Point, changing_options
 from electionlab.sweeps.rare_causes import values_named
+from electionlab.sweeps.repeated_faults import KINDS
 
 
 def _option_behind(protocol: Any, fact: str) -> str | None:
@@ -73,7 +74,8 @@ def _short_wait(point: Point) -> str:
 
 def for_two_leaders(point: Point) -> str:
     """Returns the likely reason why a point often has two leaders at once."""
-    if set(values_named(point.definition["experiment"], "action")) - {"crash", "when"}:
+    kinds = list(values_named(point.definition["experiment"], "action"))
+    if any(kind in kinds for kind in KINDS):
         return (
             "If the old leader survives the experiment, it may act until it hears of its "
             "successor. Raise that limit if this does no harm."

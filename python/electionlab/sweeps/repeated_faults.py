@@ -20,9 +20,10 @@ from electionlab.model.survival import exceeded_by, survival, with_tail
 from electionlab.sweeps.deadlines import MONTH_MS
 from electionlab.sweeps.estimates import Array, Estimate
 from electionlab.sweeps.rare_causes import chance_above
-from electionlab.sweeps.silences import Effort, IdleCluster, Sampler
+from electionlab.sweeps.silences import Effort, IdleCluster, Sampler, Terms
 
-_KINDS = {"pause": "pauses", "cut": "outages", "isolate": "outages", "partition": "outages"}
+#: The actions that the rate allows for, with the name of their cause.
+KINDS = {"pause": "pauses", "cut": "outages", "isolate": "outages", "partition": "outages"}
 #: The limits of the classes, as multiples of the protocol's time scale. Up to twice that time, the
 #: length decides whether a fault is noticed, so the classes are narrow there.
 _NARROW_LIMITS = np.r_[0, 2 ** (np.arange(-40, 6) / 5)]
@@ -36,7 +37,7 @@ def check_faults(actions: Iterable[Mapping[str, Any]]) -> None:
     for action in actions:
         plan = action.get("plan", {})
         fault = plan.get("do", {})
-        if fault.get("action") not in _KINDS:
+        if fault.get("action") not in KINDS:
             allowed = "must be at_random with a pause, cut, isolate or partition"
         elif plan.get("repair_after_ms") is False and "resume_after_ms" not in fault:
             allowed = "needs a length as repair_after_ms"
@@ -59,7 +60,7 @@ class Fault:
     @property
     def kind(self) -> str:
         """Either "pauses" or "outages"."""
-        return _KINDS[self.plan["do"]["action"]]
+        return KINDS[self.plan["do"]["action"]]
 
     @property
     def per_month(self) -> float:
@@ -201,8 +202,11 @@ class _Classes:
         return float(3 / trials * (weights[k] if is_timeout else weights @ shares))
 
 
-def fault_rate(fault: Fault, sampler: Sampler, effort: Effort) -> Estimate:
-    """Estimates the monthly elections that a fault causes while the sampler's leader is new."""
+def fault_rate(fault: Fault, sampler: Sampler, terms: Terms, effort: Effort) -> Estimate:
+    """Estimates the monthly elections that a fault causes while the sampler's leader is new.
+
+    If nodes keep their timeouts, the lower end has only the faults that outlast every timeout.
+    """
     classes = _Classes(fault, sampler)
     weights, top = classes.weights, classes.top
     for k in range(top, weights.size):
@@ -230,6 +234,9 @@ def fault_rate(fault: Fault, sampler: Sampler, effort: Effort) -> Estimate:
         if is_safe or high - value <= 2 * wanted * value or trials >= effort.max_trials:
             break
         classes.add_trials(int(np.argmax(errors / np.sqrt(np.maximum(sizes, 1)))))
+    if terms.keep_timeouts:
+        sure = (_LIMITS[:-1] >= 1) & (not terms.grow)
+        low = min(low, max(0.0, float(rates[sure].sum()) - math.hypot(*errors[sure])))
     longest_ms = classes.limits_ms[-1]
     if classes.elections[-1].max(initial=0) > 10 and (
         fault.share_of_time(longest_ms) * MONTH_MS / longest_ms * classes.elections[-1].mean()

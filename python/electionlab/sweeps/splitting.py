@@ -34,7 +34,7 @@ from electionlab.experiments import (
     Partition,
     default_experiment,
 )
-from electionlab.model.network import Machine, Network
+from electionlab.model.network import Machine, Network, describe_transport
 from electionlab.model.timeout_policy import watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
@@ -143,7 +143,9 @@ class Tail(Estimate):
     def __repr__(self) -> str:
         found = f"< {self.high:.2g}" if self.at_most else f"{self.sign or '= '}{self.value:.3g}"
         ends = "" if self.at_most else f" [{self.low:.3g}, {self.high:.3g}]"
-        return f"P({self.measure} > {self.above_ms:g}) {found}{ends} after {self.experiment}"
+        loss = describe_transport([self._point.definition["config"]["network"]])
+        setup = f"{self.experiment}, with {loss}" if loss else self.experiment
+        return f"P({self.measure} > {self.above_ms:g}) {found}{ends} after {setup}"
 
 
 @explained

@@ -30,7 +30,7 @@ from electionlab._util.validation import (
 )
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.model.network import Machine, Network, transport_of
+from electionlab.model.network import Machine, Network, transports
 from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
@@ -38,6 +38,7 @@ from electionlab.sweeps import intervals, silences
 from electionlab.sweeps.chunks import POLL_S
 from electionlab.sweeps.deadlines import MONTH_MS
 from electionlab.sweeps.estimates import Estimate
+from electionlab.sweeps.plot_text import describe_target
 from electionlab.sweeps.points import action_list
 from electionlab.sweeps.rare_causes import values_named, with_loss
 from electionlab.sweeps.repeated_faults import (
@@ -59,7 +60,7 @@ class Rate(Estimate):
     Attributes:
         causes: The rate that each cause gives alone, by its name: "pauses", "outages", and either
             "loss" or "delays". The last two are estimated together, under the name of the larger.
-            If several faults are of one kind, their names end in their place, as in "faults[0]".
+            If several faults are of one kind, each names its target, as in "pauses of node 4".
         notes: What the rate assumes and leaves out, as sentences.
     """
 
@@ -125,8 +126,9 @@ def spurious_elections(
         protocol: Any protocol in which a leader that is cut off loses its role or gets a rival.
         network: The links, as for `Cluster`. Most real systems need ``transport="tcp"``.
         faults: Pauses and outages of members or services, each as `actions.at_random` with a
-            ``pause``, ``cut``, ``isolate`` or ``partition``. If their lengths are samples, these
-            get a log-normal tail. The month begins after their ``from_ms``.
+            ``pause``, ``cut``, ``isolate`` or ``partition``. ``repair_after_ms`` is the length:
+            a `Delay`, a range, or the mean of an exponential distribution. So a fixed length is
+            written ``(500, 500)``. Samples get a log-normal tail. The month begins at ``from_ms``.
         machine: The disks, processors and timers, as for `Cluster`.
         machines: The machines of particular nodes, as for `Cluster`.
         options: The options of particular nodes, as for `Cluster`.
@@ -222,13 +224,6 @@ def state_cost(estimates: Iterable[tuple[IdleCluster, Effort]]) -> None:
         )
 
 
-def _transports(idle: IdleCluster, *, lossy: bool) -> set[str]:
-    """Returns the transports of all links, or only of those that lose messages."""
-    network = idle.config["network"]
-    links = [network, *(network | each["link"] for each in network["links"])]
-    return {transport_of(link) for link in links if link.get("loss_probability") or not lossy}
-
-
 def check_model(clusters: Sequence[IdleCluster]) -> None:
     """Refuses faults that have no rate, and warns of a model that is hardly what was meant."""
     doubts = []
@@ -238,7 +233,7 @@ def check_model(clusters: Sequence[IdleCluster]) -> None:
         is_product = isinstance(protocol, Protocol) and (
             protocol.about["uses_tcp"] or protocol._preset_uses_tcp
         )
-        if is_product and "UDP" in _transports(idle, lossy=True):
+        if is_product and "UDP" in transports(idle.config["network"], lossy=True):
             doubts.append(
                 "the product that this protocol models uses TCP, but the network loses messages "
                 "for good, so the rate can be far too low or too high; use Network(transport='tcp')"
@@ -255,12 +250,12 @@ def check_model(clusters: Sequence[IdleCluster]) -> None:
 
 def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
     """Says what a rate rests on, and what it leaves out."""
-    kinds, lossy = {fault.kind for fault in faults}, _transports(idle, lossy=True)
+    kinds, lossy = {fault.kind for fault in faults}, transports(idle.config["network"], lossy=True)
     if "UDP" in lossy:
         yield "Loss is over UDP, so the rate does not hold for TCP; see Network(transport='tcp')."
     if "TCP" in lossy:
         yield "Loss is over TCP, whose model errs towards too many elections."
-    if "outages" in kinds and "TCP" in _transports(idle, lossy=False):
+    if "outages" in kinds and "TCP" in transports(idle.config["network"], lossy=False):
         yield "Real TCP backs off in an outage, so its silences last up to twice as long as these."
     if "empirical" in values_named(idle.config["actions"], "kind"):
         yield "Beyond the longest sample, the lengths of faults get a log-normal tail."
@@ -272,8 +267,8 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
     if faults:
         yield "Frequent elections are counted. Otherwise each cause is estimated alone and added."
     missing = [kind for kind in ("pauses", "outages") if kind not in kinds]
-    unasked = f", and {listed(missing)}, because faults has none" if missing else ""
-    yield f"Left out: disks under load{unasked}."
+    unasked = f"{listed(missing)} (none were given in faults), and " if missing else ""
+    yield f"Left out: {unasked}disks under load."
 
 
 def estimate_rate(
@@ -318,7 +313,7 @@ def _samplers(idle: IdleCluster, parallel_map: Callable[..., Any], job: Job) -> 
 def _network_cause(rate: Estimate, samplers: Sequence[Sampler], effort: Effort) -> str:
     """Says whether most of the network's elections would remain without loss."""
     first = samplers[0]
-    if not _transports(first.idle, lossy=True):
+    if not transports(first.idle.config["network"], lossy=True):
         return DELAYS
     if rate.value <= effort.negligible:
         return LOSS
@@ -335,18 +330,22 @@ def _causes(
     faults: Sequence[Fault], samplers: Sequence[Sampler], terms: Terms, effort: Effort
 ) -> dict[str, Estimate]:
     """Estimates the rate of each fault alone, and that of the network."""
-    causes, kinds = {}, [fault.kind for fault in faults]
+    causes: dict[str, Estimate] = {}
+    kinds = [fault.kind for fault in faults]
     shared = dataclasses.replace(effort, max_trials=effort.max_trials // len(samplers))
-    for place, fault in enumerate(faults):
-        rates = samplers[0].map(partial(fault_rate, fault, effort=shared), samplers)
+    for fault in faults:
+        rates = samplers[0].map(partial(fault_rate, fault, terms=terms, effort=shared), samplers)
         trials = sum(rate.trials for rate in rates)
         rate = dataclasses.replace(max(rates, key=lambda rate: rate.high), trials=trials)
         # A month mixes the terms of these leaders, so it lies between the best and the worst.
-        low = 0.0 if terms.keep_timeouts else min(rate.low for rate in rates)
-        if rate.high > 3 * low and terms.may_differ and not (rate.at_most or rate.at_least):
+        low = min(rate.low for rate in rates)
+        is_bound = terms.keep_timeouts or (terms.may_differ and rate.high > 3 * low)
+        if is_bound and rate.high > 0 and not (rate.at_most or rate.at_least):
             rate = silences.upper_bound(trials, low, rate.high, terms.unlike or "leaders differ")
-        name = f"{fault.kind} of faults[{place}]" if kinds.count(fault.kind) > 1 else fault.kind
-        causes[name] = dataclasses.replace(rate, low=low)
+        rate, name = dataclasses.replace(rate, low=low), fault.kind
+        if kinds.count(name) > 1:
+            name += f" of {describe_target(fault.plan['do'])}"
+        causes[name] = _sum([causes[name], rate]) if name in causes else rate
     # The network needs only as much effort as can change the sum, or its side of the limit.
     so_far, limit = _sum(causes.values()), effort.limit
     effort = dataclasses.replace(

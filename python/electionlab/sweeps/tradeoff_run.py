@@ -55,7 +55,7 @@ from electionlab.sweeps.estimates import (
     difference,
     threshold_of,
 )
-from electionlab.sweeps.points import action_list, changing_options, shown
+from electionlab.sweeps.points import action_list
 from electionlab.sweeps.repeated_faults import check_faults
 from electionlab.sweeps.result import FAILOVER_MEASURES, Sweep
 from electionlab.sweeps.run import Precision, requested_measures, sweep, warnings_of
@@ -280,7 +280,7 @@ class _Search:
     def add_failovers(self, run_sweep: Callable[..., Sweep], points: list[int], first: int) -> None:
         """Doubles the trials of points that all have the same number."""
         done, chunks = self.sweep.trials[points[0]], list(self.sweep._chunks)
-        values = [self.sweep.points[point].values for point in points]
+        values = [self.sweep.points[point] for point in points]
         more = self._run(partial(run_sweep, first_trial=first + done, trials=done), values)
         for point, added in zip(points, more._chunks, strict=True):
             chunks[point] += added
@@ -413,17 +413,10 @@ class _Search:
                 notes += (f"The failover of the best setting needs care: {doubt}.",)
             if best.split_brain is None:
                 notes += ("The experiment does not measure whether two nodes lead at once.",)
-        return dataclasses.replace(found, notes=(*notes, *self._assumptions(best)))
+        return dataclasses.replace(found, notes=(*notes, *self._assumptions()))
 
-    def _assumptions(self, best: Setting | None) -> Iterator[str]:
+    def _assumptions(self) -> Iterator[str]:
         """Says what the answer rests on, as far as the table does not show it."""
-        if best and (changing := changing_options(self.sweep.points)):
-            following = [
-                f"{name}={value:g}" if isinstance(value, float) else f"{name}={shown(value, name)}"
-                for name, value in best.protocol.options.items()
-                if name in changing
-            ]
-            yield f"Options change with the swept values. The best has {listed(following)}."
         configs = [point.definition["config"] for point in self.sweep.points]
         if any(config["network"] != configs[0]["network"] for config in configs):
             yield "The network is chosen too. For the best setting on each, make one call for each."

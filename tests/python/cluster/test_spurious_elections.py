@@ -59,7 +59,7 @@ def test_a_handover_that_fails_excuses_no_later_election() -> None:
 
 
 def test_a_handover_to_a_higher_priority_is_not_spurious() -> None:
-    assert counts(el.Raft(3, priorities=[5, 1, 1], priority_takeover=True), actions.heal()) == [0]
+    assert counts(el.Raft(3, priorities=[5, 1, 1], priority_takeover=True), actions.crash(2)) == [0]
 
 
 def test_a_holder_that_wins_its_lease_again_counts() -> None:

@@ -86,6 +86,7 @@ def test_the_option_that_keeps_every_lease_fragile_is_named_and_all_leases_are_d
     result = tradeoff(el.Lease(3), over, network=LOSSY, **CHEAP)
     assert result.best is None
     assert "renew_interval_ms" in result._answer()
+    assert result.to_frame()["renew_interval_ms"][3] == 100
     assert result.plot().get_ylim()[1] > result.settings[-1].failover_ms.value
 
 
