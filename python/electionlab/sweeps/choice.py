@@ -163,7 +163,8 @@ class Tradeoff:
     def _rate_text(self, setting: Setting) -> str:
         show = functools.partial(rate, floor=negligible(self.tolerated_per_month))
         found = setting.spurious_per_month
-        if found.at_most and found.low >= negligible(self.tolerated_per_month):
+        is_loose = found.at_most or (found.warning and found.high < math.inf)
+        if is_loose and found.low >= negligible(self.tolerated_per_month):
             return f"{show(found.low)} to {show(found.high)}"
         if found.low <= 0:
             found = dataclasses.replace(found, at_most=True)

@@ -229,8 +229,8 @@ def fault_rate(fault: Fault, sampler: Sampler, terms: Terms, effort: Effort) -> 
         sizes = np.array([one.size for one in classes.elections])
         trials = int(sizes.sum())
         is_safe = high <= max(effort.negligible, (effort.limit or 0) / 200)
-        # The rate is added to others, so it should be fairly precise even on one side of a limit.
-        wanted = 0.15 if effort.decides(low, 2 * high) else min(effort.relative_error, 0.15)
+        # The rate is added to others, so it must lie below a limit with room to spare.
+        wanted = (max if effort.decides(low, 2 * high) else min)(effort.relative_error, 0.15)
         if is_safe or high - value <= 2 * wanted * value or trials >= effort.max_trials:
             break
         classes.add_trials(int(np.argmax(errors / np.sqrt(np.maximum(sizes, 1)))))

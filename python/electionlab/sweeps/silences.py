@@ -16,6 +16,7 @@ import numpy as np
 
 from electionlab import _core
 from electionlab._util.labels import Label
+from electionlab._util.text import compact
 from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.experiments import engine_protocol, nodes_differ
 from electionlab.model.network import Link, Network
@@ -227,7 +228,10 @@ def _cost_of_counting(sampler: Sampler, high: float, effort: Effort, *, at_most:
     """Says how many counted events would improve on the upper end ``high``."""
     limit = effort.limit or 1.0
     if high > limit and (effort.limit or not at_most):
-        goal, events = f"to show fewer than {limit:g} a month", _events_to_exclude(sampler, limit)
+        goal, events = (
+            f"to show fewer than {compact(limit)} a month",
+            _events_to_exclude(sampler, limit),
+        )
     else:
         goal = "to give the rate itself"
         events = 3 * ENOUGH_ELECTIONS / high * MONTH_MS * sampler.events_per_ms
