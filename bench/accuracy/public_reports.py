@@ -106,7 +106,10 @@ CASES = {
     ),
     "elasticsearch#98185": Case(
         "agreement: {recovery_ms}",
-        {"": timeouts(100, 200, 16), "timeouts of 1 to 2 s": timeouts(1000, 2000, 16)},
+        {
+            "": timeouts(100, 200, 16, heartbeat_interval_ms=50),
+            "timeouts of 1 to 2 s": timeouts(1000, 2000, 16),
+        },
         run_ms=60_000,
         cluster={
             **NOBODY,
