@@ -37,3 +37,15 @@ def test_equal_ends_are_a_constant(cls: Any) -> None:
 def test_an_impossible_range_is_refused(cls: Any, timeout: Any) -> None:
     with pytest.raises(ValueError, match="leader_timeout_ms"):
         cls(3, leader_timeout_ms=timeout)
+
+
+def test_the_checker_explores_the_longer_timeouts_of_a_range(cls: Any) -> None:
+    def states(timeout: Any) -> int:
+        timing = el.checker.Timing(tick_ms=10, one_way_delay_ms=10)
+        faults = el.checker.Budget(crashes=1, restarts=0)
+        protocol = cls(2, leader_timeout_ms=timeout)
+        result = el.check(protocol, "one_leader_at_a_time", timing=timing, faults=faults)
+        assert result.proved
+        return result.states
+
+    assert states((150, 200)) > states(150)

@@ -284,7 +284,8 @@ class Growth(NamedTuple):
 def fitted_order(sizes: Sequence[float], costs: Sequence[float]) -> Growth:
     """Finds the growth order of a cost, such as n or n log n, from measurements at sizes n.
 
-    It fits a * f(n) + b by least squares for each function f in `ORDERS`.
+    It fits a * f(n) + b by least squares for each function f in `ORDERS`. It uses the errors per
+    node, because otherwise the noise at the largest size would decide.
 
     Args:
         sizes: Cluster sizes n, three or more.
@@ -302,11 +303,11 @@ def fitted_order(sizes: Sequence[float], costs: Sequence[float]) -> Growth:
     mean = float(cost.mean())
     if float(np.ptp(cost)) <= max(0.05 * float(np.abs(cost).mean()), 0.5):
         return Growth("1", mean, 0.0, (("1", mean),))
-    fits = {"1": (float(((cost - mean) ** 2).sum()), mean, 0.0)}
+    fits = {"1": (float((((cost - np.average(cost, weights=n**-2)) / n) ** 2).sum()), mean, 0.0)}
     for name, order in ORDERS.items():
-        slope, offset = np.polyfit(order(n), cost, 1)
+        slope, offset = np.polyfit(order(n), cost, 1, w=1 / n)
         if slope > 0:
-            error = float(((slope * order(n) + offset - cost) ** 2).sum())
+            error = float((((slope * order(n) + offset - cost) / n) ** 2).sum())
             fits[name] = (error, float(slope), float(offset))
     if len(fits) == 1:
         return nothing
