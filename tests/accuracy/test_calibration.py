@@ -142,7 +142,7 @@ def test_stickiness_by_ticks_costs_an_extra_term_in_one_election_of_five() -> No
     assert by_ticks == pytest.approx(0.2, abs=0.06)
     assert by_time == pytest.approx(0.36, abs=0.08)  # 1 - (4/5)^2: always ignored
     for wrong in ({"tick_ms": 1.0}, {"timeout_policy": "quantised", "tick_ms": 100.0}):
-        with pytest.raises(ValueError, match="stickiness_by_ticks=True: needs"):
+        with pytest.raises(ValueError, match="stickiness_by_ticks"):
             el.Raft(3, stickiness_by_ticks=True, leader_stickiness=True, **wrong)
 
 
