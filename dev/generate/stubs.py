@@ -138,6 +138,7 @@ def protocols_stub(module: ModuleType) -> str:
         "    nodes_as_given: int | list[Label]",
         "    options: dict[str, Any]",
         "    _given: list[str]",
+        "    _preset_uses_tcp: bool",
         "    def _given_options(self) -> dict[str, Any]: ...",
         "    def _changed_options(self) -> dict[str, Any]: ...",
         "    def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...",
