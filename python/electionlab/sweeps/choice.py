@@ -192,7 +192,7 @@ class Tradeoff:
             f"No setting is {'shown to be ' if undecided else ''}acceptable. The limit is {goal}, "
             f"and the rate of the closest, {self.label(closest)}, is {self._rate_text(closest)}"
             f"{f', mostly from {cause}' if cause else ''}. "
-            f"{remedies.for_elections(self._point(closest), cause, self.sweep.points)} "
+            f"{remedies.for_elections(self._point(closest), cause)} "
             f"{self._objections()}"
         ).rstrip()
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import warnings
-from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -12,9 +11,18 @@ import numpy as np
 from electionlab._util.text import duration
 from electionlab.experiments import worst_link
 from electionlab.protocols.catalog import Protocol
-from electionlab.sweeps.points import Point, changing_options
+from electionlab.sweeps.points import Point
 from electionlab.sweeps.rare_causes import values_named
 from electionlab.sweeps.repeated_faults import KINDS
+
+
+def _changes(protocol: Protocol, option: str, fact: str) -> bool:
+    """Whether a slightly longer time as this option changes one of the protocol's facts."""
+    with contextlib.suppress(ValueError), warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        longer = protocol.replace(**{option: np.multiply(protocol.options[option], 1.1).tolist()})
+        return bool(longer.facts[fact] != protocol.facts[fact])
+    return False
 
 
 def _option_behind(protocol: Any, fact: str) -> str | None:
@@ -27,31 +35,25 @@ def _option_behind(protocol: Any, fact: str) -> str | None:
         if n.endswith("_ms") and isinstance(v, (float, list)) and v
     }
     # Other options may follow the one that we seek, so those with the fact's own value come first.
-    for name in sorted(times, key=lambda name: np.max(times[name]) != time_ms):
-        with contextlib.suppress(ValueError), warnings.catch_warnings():
-            warnings.simplefilter("ignore")
-            if (
-                protocol.replace(**{name: np.multiply(times[name], 1.1).tolist()}).facts[fact]
-                != time_ms
-            ):
-                return name
-    return None
+    ordered = sorted(times, key=lambda name: np.max(times[name]) != time_ms)
+    return next((name for name in ordered if _changes(protocol, name, fact)), None)
 
 
-def for_elections(point: Point, cause: str | None, points: Sequence[Point]) -> str:
+def for_elections(point: Point, cause: str | None) -> str:
     """Returns what may help a point that has too many spurious elections."""
     protocol = point.protocol
-    timeout = _option_behind(protocol, "time_scale_ms") or "timeout"
-    advice = f"Try a longer {timeout}, or raise tolerated_per_month."
+    timeout = _option_behind(protocol, "time_scale_ms")
+    advice = f"Try a longer {timeout or 'timeout'}, or raise tolerated_per_month."
     if not isinstance(protocol, Protocol) or (cause or "").startswith("pauses"):
         return advice
     interval = _option_behind(protocol, "heartbeat_interval_ms")
-    if interval in changing_options(points):
+    is_separate = interval not in (None, timeout)
+    if is_separate and timeout and _changes(protocol, timeout, "heartbeat_interval_ms"):
         advice += (
-            f" {interval} grows with the swept values, so a longer timeout allows no more lost "
+            f" {interval} grows with the timeout, so a longer one allows no more lost "
             "messages; give it to hold it fixed."
         )
-    elif interval not in (None, timeout):
+    elif is_separate:
         advice += f" A shorter {interval} may help too."
     if protocol.options.get("pre_vote") is False:
         advice += " With pre_vote=True, one bad link deposes nobody."
