@@ -148,7 +148,7 @@ class _Classes:
         self._after_ms = scale_ms + (protocol.facts["election_time_ms"] or 0)
         self.top = _NARROW_LIMITS.size - 2
         for _ in range(3):
-            short, long = (self._run(self.top, 0, self._batch, wait).sum() for wait in (1, 8))
+            short, long = (self._run(self.top, 0, self._batch, wait).sum() for wait in (1, 4))
             if long <= 1.05 * short:
                 break
             self._after_ms *= 3

@@ -367,7 +367,9 @@ def _sample_rate(
         lows, highs = np.maximum(0, means - 1.96 * errors), means + 1.96 * errors
         precise = error <= effort.relative_error or effort.decides(lows.max(), highs.max())
         is_safe = value < effort.negligible or bound < (effort.limit or 0) / 100
-        if (enough and precise) or is_safe or samplers[0].trials >= budget:
+        # Several leaders give only bounds, which need not be tight if all are far above the limit.
+        is_hopeless = len(samplers) > 1 and lows.min() > 3 * (effort.limit or math.inf)
+        if (enough and precise) or is_safe or is_hopeless or samplers[0].trials >= budget:
             break
     trials = sum(sampler.trials for sampler in samplers)
     spread = math.exp(1.96 * error)
@@ -387,7 +389,9 @@ def _sample_rate(
     high = value + heaviest * (3.7 + 2 * math.sqrt(value / heaviest))
     seen = "Too few spurious elections were" if value else "No spurious election was"
     warning = f"{seen} seen in {trials:,} trials with forced silences, so trust only the upper end."
-    return Estimate(value, 0.0, high, trials, 0, warning=warning)
+    return Estimate(
+        value, float(lows.min()) if is_hopeless else 0.0, high, trials, 0, warning=warning
+    )
 
 
 def _effective_size(weights: Array) -> float:
@@ -581,8 +585,10 @@ class Sampler:
             cluster.isolate("leader")
             span = 0.1
             while span < 1e7 and (cluster.leader, cluster.metrics["leaderships"]) == (old, elected):
-                span *= 1.1
-                cluster.run(start + span)
+                events = cluster.event_count
+                while span < 1e7 and cluster.event_count == events:
+                    span *= 1.1
+                    cluster.run(start + span)
             if span >= 1e7:
                 break
             lost.append(span)
@@ -592,7 +598,14 @@ class Sampler:
                 f"protocol={self.idle.protocol!r}: must have a leader that steps down or gets a "
                 "rival when it is cut off, as protocols with heartbeats or leases do"
             )
-        return cluster, float(np.quantile(lost, 0.7))
+        lost_ms, facts = float(np.quantile(lost, 0.7)), [each.facts for each in self.idle.variants]
+        if facts and any(facts[0]["deadlines_ms"].values()) and not own_policy(self.idle.protocol):
+            # Split votes delay the rival, but a silence need not outlast them.
+            attempt_ms = max(
+                each["time_scale_ms"] + (each["election_time_ms"] or 0) for each in facts
+            )
+            lost_ms = min(lost_ms, 2 * attempt_ms)
+        return cluster, lost_ms
 
     def _add_sources(self, *sources: dict[str, Any]) -> list[int]:
         """Adds sources of delay, and returns their indices."""

@@ -332,7 +332,12 @@ def _causes(
     """Estimates the rate of each fault alone, and that of the network."""
     causes: dict[str, Estimate] = {}
     kinds = [fault.kind for fault in faults]
-    shared = dataclasses.replace(effort, max_trials=effort.max_trials // len(samplers))
+    # Several leaders share the trials, so each of their rates is less precise.
+    shared = dataclasses.replace(
+        effort,
+        max_trials=effort.max_trials // len(samplers),
+        relative_error=min(effort.relative_error * len(samplers) ** 0.5, 0.4),
+    )
     for fault in faults:
         rates = samplers[0].map(partial(fault_rate, fault, terms=terms, effort=shared), samplers)
         trials = sum(rate.trials for rate in rates)
