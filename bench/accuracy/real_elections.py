@@ -1,8 +1,8 @@
 """Predicts and then counts the spurious elections of real servers; see real_elections.md.
 
-python bench/accuracy/real_elections.py predict
-unshare --net python bench/accuracy/real_elections.py measure   # as root; 40 minutes
-python bench/accuracy/real_elections.py table
+python bench/accuracy/real_elections.py predict first
+unshare --net python bench/accuracy/real_elections.py measure first   # as root; 40 minutes
+python bench/accuracy/real_elections.py table first
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class Case:
         return el.delays.percentiles(dict(zip((50, 99), self.pause_ms, strict=True)))
 
 
-CASES = (
+FIRST = (
     Case("etcd", 5, 50, 250),
     Case("etcd", 5, 50, 250, loss_percent=2),
     Case("etcd", 5, 50, 250, True, loss_percent=2),
@@ -99,6 +99,17 @@ CASES = (
     Case("Curator", 3, 200, 2000, pause_ms=(600, 4000), every_s=4),
     Case("Curator", 3, 2000, 4000, pause_ms=(1500, 10_000), every_s=8),
 )
+#: The first series had one miss, with both the longest timeout and the highest loss.
+SECOND = (
+    Case("etcd", 3, 100, 500),
+    Case("etcd", 3, 50, 250, loss_percent=20),
+    Case("etcd", 5, 100, 500, loss_percent=5),
+    Case("etcd", 5, 100, 1000, loss_percent=5),
+    Case("etcd", 5, 100, 1000, loss_percent=10),
+    Case("etcd", 3, 100, 1000, True, loss_percent=20),
+    Case("etcd", 5, 200, 2000, loss_percent=15),
+)
+SERIES = {"first": FIRST, "second": SECOND}
 
 # --- predicting -----------------------------------------------------------------------------------
 
@@ -145,13 +156,13 @@ def prediction(case: Case, count_events: int | None) -> dict[str, Any]:
     }
 
 
-def predict() -> None:
+def predict(series: str) -> None:
     """The default call counts such frequent elections, so the method for rare ones is added."""
     found = {
         str(case): {"default": prediction(case, None), "uncounted": prediction(case, 0)}
-        for case in CASES
+        for case in SERIES[series]
     }
-    (DATA / "predicted.json").write_text(json.dumps(found, indent=1) + "\n")
+    (DATA / series / "predicted.json").write_text(json.dumps(found, indent=1) + "\n")
 
 
 # --- measuring ------------------------------------------------------------------------------------
@@ -272,12 +283,12 @@ def prepare() -> None:
     os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))  # Child processes inherit it.
 
 
-def measure() -> None:
+def measure(series: str) -> None:
     prepare()
     lines = []
     for number in range(1, ROUNDS + 1):
-        lines.append(json.dumps(run_round(CASES, ROUND_S, number)) + "\n")
-        (DATA / "measured.jsonl").write_text("".join(lines))
+        lines.append(json.dumps(run_round(SERIES[series], ROUND_S, number)) + "\n")
+        (DATA / series / "measured.jsonl").write_text("".join(lines))
         print(lines[-1], end="", flush=True)
 
 
@@ -302,13 +313,15 @@ def _cell(said: dict[str, Any], real: int) -> str:
     return f"{'<=' * said['at_most']}{value:.{int(0 < value < 10)}f}{factor}"
 
 
-def table() -> None:
+def table(series: str) -> None:
     """Prints the recorded counts beside the recorded predictions."""
-    rounds = [json.loads(line) for line in (DATA / "measured.jsonl").read_text().splitlines()]
+    rounds = [
+        json.loads(line) for line in (DATA / series / "measured.jsonl").read_text().splitlines()
+    ]
     if len(rounds) != ROUNDS:
         sys.exit(f"only {len(rounds)} of {ROUNDS} rounds were measured")
     print(f"{'':52}{'real':16}{'predicted':16}without counting")
-    for name, said in json.loads((DATA / "predicted.json").read_text()).items():
+    for name, said in json.loads((DATA / series / "predicted.json").read_text()).items():
         counts = [each["elections"][name] for each in rounds]
         real = "{} [{:.0f}, {:.0f}]".format(sum(counts), *interval(counts))
         default, uncounted = (_cell(said[key], sum(counts)) for key in ("default", "uncounted"))
@@ -320,4 +333,6 @@ if __name__ == "__main__":
     commands = {"predict": predict, "measure": measure, "table": table}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("command", choices=list(commands))
-    commands[parser.parse_args().command]()
+    parser.add_argument("series", choices=list(SERIES))
+    given = parser.parse_args()
+    commands[given.command](given.series)
