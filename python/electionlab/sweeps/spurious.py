@@ -254,7 +254,7 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
     if "UDP" in lossy:
         yield "Loss is over UDP, so the rate does not hold for TCP; see Network(transport='tcp')."
     if "TCP" in lossy:
-        yield "Loss is over TCP, whose model errs towards too many elections."
+        yield "Loss is over TCP, whose model can be wrong by several times, in either direction."
     if "outages" in kinds and "TCP" in transports(idle.config["network"], lossy=False):
         yield "Real TCP backs off in an outage, so its silences last up to twice as long as these."
     if "empirical" in values_named(idle.config["actions"], "kind"):
