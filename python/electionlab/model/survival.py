@@ -145,6 +145,7 @@ def with_tail(samples: Delay) -> Delay:
 
     The k-th longest of n samples is exceeded with the probability k / (n + 1). Beyond the longest,
     the delay follows the log-normal distribution through it and the median of the positive samples.
+    Its sigma is at least 0.5, so that equal samples get a tail too.
     """
     ordered = samples._samples_ms()[::-1]
     size, positive = ordered.size, max(2, int(np.count_nonzero(ordered)))
@@ -154,7 +155,8 @@ def with_tail(samples: Delay) -> Delay:
         NormalDist().inv_cdf(1 - k / (size + 1)) for k in ((positive + 1) / 2, 1, 0.5)
     )
     spread = ordered[0] / max(float(np.median(ordered[:positive])), 1e-6)
-    longer_ms = ordered[0] * spread ** ((beyond - last) / (last - middle))
+    sigma = max(math.log(max(spread, 1)) / (last - middle), 0.5)
+    longer_ms = ordered[0] * math.exp(sigma * (beyond - last))
     return _from_times_by_share(times | {0.5 / (size + 1): float(f"{longer_ms:.6g}")}, 0)
 
 

@@ -188,13 +188,17 @@ class Tradeoff:
             return f"No setting is acceptable. {self._objections()}"
         closest = min(reversed(rest), key=lambda one: one.spurious_per_month.high)
         cause = closest.spurious_per_month.largest_cause
-        return (
+        advice = remedies.for_elections(self._point(closest), cause)
+        why = (
+            closest.spurious_per_month.warning
+            if undecided
+            else cause and f"Most of it comes from {cause}."
+        )
+        answer = (
             f"No setting is {'shown to be ' if undecided else ''}acceptable. The limit is {goal}, "
-            f"and the rate of the closest, {self.label(closest)}, is {self._rate_text(closest)}"
-            f"{f', mostly from {cause}' if cause else ''}. "
-            f"{remedies.for_elections(self._point(closest), cause)} "
-            f"{self._objections()}"
-        ).rstrip()
+            f"and the rate of the closest, {self.label(closest)}, is {self._rate_text(closest)}."
+        )
+        return " ".join(filter(None, [answer, why, advice, self._objections()]))
 
     def _point(self, setting: Setting) -> Point:
         return self.sweep.points[self.settings.index(setting)]

@@ -17,7 +17,7 @@ import numpy as np
 from electionlab.actions import Action
 from electionlab.delays import Delay, empirical
 from electionlab.model.survival import exceeded_by, survival, with_tail
-from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps.deadlines import MONTH_MS, missed_deadlines
 from electionlab.sweeps.estimates import Array, Estimate
 from electionlab.sweeps.rare_causes import chance_above
 from electionlab.sweeps.silences import Effort, IdleCluster, Sampler, Terms
@@ -39,7 +39,7 @@ def check_faults(actions: Iterable[Mapping[str, Any]]) -> None:
         fault = plan.get("do", {})
         if fault.get("action") not in KINDS:
             allowed = "must be at_random with a pause, cut, isolate or partition"
-        elif plan.get("repair_after_ms") is False and "resume_after_ms" not in fault:
+        elif isinstance(plan.get("repair_after_ms", True), bool) and "resume_after_ms" not in fault:
             allowed = "needs a length as repair_after_ms"
         elif plan.get("until_ms") is not None:
             allowed = "must go on for the whole month, so leave out until_ms"
@@ -101,9 +101,17 @@ def _mean_ms(delay: Any, from_ms: float = 0, to_ms: float = math.inf) -> float:
 
 
 def coincidences(faults: Sequence[Fault], sampler: Sampler) -> float:
-    """Returns roughly how often a month faults coincide that may be harmless one at a time."""
+    """Returns roughly how often a month causes coincide that may be harmless one at a time."""
     long_ms = sampler.longest_ms / 2
     long = sum(fault.per_month * fault.longer_than(long_ms) for fault in faults)
+    variants = [each.facts for each in sampler.idle.variants]
+    if any(count > 1 for each in variants for count in each["deadline_misses"].values()):
+        # Usually several links must be silent at once, but during a fault one may be enough.
+        alone = [{**each, "deadline_misses": {}} for each in variants]
+        misses = missed_deadlines(
+            alone, sampler.config, sampler.traffic, sampler.idle.protocol.nodes
+        )
+        long += misses if misses < math.inf else 0
     overlaps = long * sum(fault.share_of_time(long_ms) for fault in faults)
     # Short outages act as loss does: each of them takes one of the heartbeats before a deadline.
     facts = sampler.idle.protocol.facts

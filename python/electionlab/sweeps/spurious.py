@@ -20,7 +20,7 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import count_progress, keep_on_ctrl_c, show_status
-from electionlab._util.text import listed, wrapped
+from electionlab._util.text import compact, duration, listed, wrapped
 from electionlab._util.validation import (
     UsageWarning,
     milliseconds,
@@ -30,6 +30,8 @@ from electionlab._util.validation import (
 )
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
+from electionlab.delays import Delay
+from electionlab.experiments import targets_of
 from electionlab.model.network import Machine, Network, transports
 from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
@@ -239,7 +241,9 @@ def check_model(clusters: Sequence[IdleCluster]) -> None:
                 "for good, so the rate can be far too low or too high; use Network(transport='tcp')"
             )
         for fault in () if protocol.facts["members_talk"] else values_named(actions, "do"):
-            if not any(fault.get(end) not in (None, []) for end in ("node", "sender", "groups")):
+            members = {*protocol.labels, "leader", "follower", "random"}
+            is_link = fault["action"] == "cut" or fault.get("groups") == []
+            if is_link and members.issuperset(targets_of(fault)):
                 doubts.append(
                     f"{Action(fault)!r} cuts only links between members, which this protocol does "
                     "not use; isolate('random') also cuts a member from the service"
@@ -257,8 +261,15 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
         yield "Loss is over TCP, whose model can be wrong by several times, in either direction."
     if "outages" in kinds and "TCP" in transports(idle.config["network"], lossy=False):
         yield "Real TCP backs off in an outage, so its silences last up to twice as long as these."
-    if "empirical" in values_named(idle.config["actions"], "kind"):
-        yield "Beyond the longest sample, the lengths of faults get a log-normal tail."
+    for length in values_named(idle.config["actions"], "repair_after_ms"):
+        if isinstance(length, dict) and length["kind"] == "empirical":
+            samples = Delay(length)._samples_ms()
+            yield (
+                f"One fault in {samples.size + 1:,} is taken to outlast the longest sample, "
+                f"{duration(samples[-1], precise=True)}, with a log-normal tail."
+            )
+    if "percentiles" in values_named(idle.config["actions"], "kind"):
+        yield "Beyond the given percentiles or buckets, faults are taken to have a log-normal tail."
     if {"empirical", "percentiles"} & {*values_named(idle.replace(actions=[]).config, "kind")}:
         yield (
             "A month has rarer delays than most measurements. Samples of a delay end at their "
@@ -390,15 +401,17 @@ def _total(
     together = coincidences(faults, sampler)
     if together > max(2 * total.value, effort.negligible):
         warning = (
-            f"Faults coincide up to {together:.2g} times a month, and may then cause elections "
-            "that they do not cause alone. Only a higher count_events can find those."
+            f"Up to {compact(together)} times a month, a fault coincides with another or with a "
+            "silent link. Only a higher count_events can tell how often that causes an election."
         )
         high = total.high + together
         total = dataclasses.replace(total, value=high, high=high, warning=warning, at_most=True)
     if not terms.can_count or not effort.count_events:
         return total
     actions, months = [fault.action() for fault in faults], 1 / (sampler.events_per_ms * MONTH_MS)
-    for events in silences.counting_plan(effort, sampler):
+    # Each fault and its repair are events too, and shorten the runs.
+    share = 1 / (1 + 2 * months * sum(fault.per_month for fault in faults))
+    for events in (share * each for each in silences.counting_plan(effort, sampler)):
         counted, elections, longest_share = silences.count_elections(samplers, events, actions)
         is_frequent = elections >= silences.ENOUGH_ELECTIONS and counted.high < 3 * counted.low
         is_counted = is_frequent and terms.are_sampled(longest_share)

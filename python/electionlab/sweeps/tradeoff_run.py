@@ -402,7 +402,7 @@ class _Search:
             self.statistic,
             self.sweep,
         )
-        for point in self._contenders(UNDECIDED)[:1]:
+        for point in self._contenders(UNDECIDED)[:1] if found.best else ():
             setting = found.settings[point]
             why = (
                 setting.spurious_per_month.warning or "The rate is too close to the limit to tell."

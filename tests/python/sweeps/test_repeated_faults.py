@@ -63,6 +63,26 @@ def test_a_pause_may_be_longer_than_the_longest_sample() -> None:
     assert bounded.high == 0
 
 
+def test_equal_samples_get_a_tail_too() -> None:
+    faults = hourly(pause("leader"), el.delays.empirical([50] * 20))
+    assert 0.01 < spurious_elections(el.Raft(3), faults=faults, **ROUGH).value < 720 / 21
+
+
+def test_a_histogram_whose_longest_samples_have_no_limit_is_pointed_out() -> None:
+    with pytest.warns(el.types.UsageWarning, match="55 %"):
+        el.delays.histogram({10: 10, 100: 45, np.inf: 100})
+
+
+def test_loss_during_an_outage_is_pointed_out() -> None:
+    """A cluster counts about 10 elections a month, but loss alone causes 0.35 and the cut none."""
+    cuts = at_random(cut(both_ways=True), every_ms=86_400_000, repair_after_ms=(6e5, 6e5))
+    raft, lossy = el.Raft(3, pre_vote=True), el.Network(loss_probability=0.05)
+    with pytest.warns(el.types.UsageWarning, match="coincides"):
+        assert (
+            spurious_elections(raft, lossy, faults=cuts, max_trials=3000, count_events=0).high > 10
+        )
+
+
 def test_a_service_can_pause_and_members_can_have_names() -> None:
     lease = el.Lease(["a", "b"])
     stalls = hourly(pause(el.Cluster(lease).labels[-1], resume_after_ms=20_000), True)
@@ -79,12 +99,11 @@ def test_pauses_of_one_member_give_a_bound_because_it_soon_stops_leading() -> No
 
 
 def test_pauses_that_outlast_every_timeout_of_etcd_give_a_lower_end() -> None:
-    lows = []
-    for length in ((1200, 1200), (3000, 3000)):
-        faults = hourly(pause("leader"), length)
-        with pytest.warns(el.types.UsageWarning, match="upper bound"):
-            lows.append(spurious_elections(el.presets["etcd"].make(3), faults=faults, **ROUGH).low)
-    assert lows == [0, pytest.approx(680, abs=40)]
+    etcd = el.presets["etcd"].make(3)
+    short, long = (hourly(pause("leader"), (ms, ms)) for ms in (1200, 3000))
+    with pytest.warns(el.types.UsageWarning, match="upper bound"):
+        assert spurious_elections(etcd, faults=short, **ROUGH).low == 0
+    assert 640 < spurious_elections(etcd, faults=long, **ROUGH).low < 720
 
 
 def test_outages_that_do_harm_only_together_are_counted_or_pointed_out() -> None:
@@ -116,6 +135,7 @@ def test_the_largest_cause_is_named(loss: float, delay: Any, cause: str) -> None
         hourly(crash("random"), 100),
         hourly(el.actions.slow("random", 5), 100),
         hourly(cut(), False),
+        at_random(cut(), every_ms=100),
         at_random(cut(), every_ms=100, until_ms=1000),
     ],
 )

@@ -90,6 +90,17 @@ def test_the_option_that_keeps_every_lease_fragile_is_named_and_all_leases_are_d
     assert result.plot().get_ylim()[1] > result.settings[-1].failover_ms.value
 
 
+@pytest.mark.parametrize(
+    ("preset", "option"),
+    [("kubernetes", "renew_deadline_ms"), ("hashicorp_raft", "quorum_timeout_ms")],
+)
+def test_the_deadline_by_which_the_leader_gives_up_is_named(preset: str, option: str) -> None:
+    outages = el.actions.at_random(
+        el.actions.isolate("leader"), every_ms=10**7, repair_after_ms=(13_000, 13_000)
+    )
+    assert option in tradeoff(el.presets[preset].make(3), faults=outages, **CHEAP)._answer()
+
+
 def test_a_number_in_place_of_a_random_timeout_is_pointed_out() -> None:
     with pytest.warns(el.types.UsageWarning, match="from_settings"):
         el.sweep(el.presets["etcd"].make(3), {"election_timeout_ms": [1000]}, trials=2)

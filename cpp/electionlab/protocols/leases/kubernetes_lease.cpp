@@ -127,6 +127,7 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
         .reply_timeout = {options.request_timeout, "request timeout"},
         // The others must also see a renewal, and its time stamp has only whole seconds.
         .deadlines = {
+            .renewal = options.retry_period + options.renew_deadline,
             .request = std::min(
                 {options.request_timeout, options.renew_deadline,
                  Duration{(options.lease_duration - options.retry_period - seconds(1)).ns / 3}})}};
