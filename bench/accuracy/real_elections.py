@@ -320,12 +320,12 @@ def table(series: str) -> None:
     ]
     if len(rounds) != ROUNDS:
         sys.exit(f"only {len(rounds)} of {ROUNDS} rounds were measured")
-    print(f"{'':52}{'real':16}{'predicted':16}without counting")
+    print(f"{'':52}{'real':19}{'predicted':16}without counting")
     for name, said in json.loads((DATA / series / "predicted.json").read_text()).items():
         counts = [each["elections"][name] for each in rounds]
         real = "{} [{:.0f}, {:.0f}]".format(sum(counts), *interval(counts))
         default, uncounted = (_cell(said[key], sum(counts)) for key in ("default", "uncounted"))
-        print(f"{name:52}{real:16}{default:16}{uncounted}")
+        print(f"{name:52}{real:19}{default:16}{uncounted}")
     print("worst scheduling lag of each round, in ms:", *(each["worst_lag_ms"] for each in rounds))
 
 
