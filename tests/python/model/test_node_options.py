@@ -45,7 +45,7 @@ def other_values(option: dict[str, Any], value: Any) -> list[Any]:
     if option["type"] in ("ms", "integer", "number"):
         return [value * 2 + 3, value // 2]
     if option["type"] in ("range_ms", "timeout_ms"):
-        return [[2 * end + 3 for end in value]]
+        return [[2 * end + 3 for end in (value if isinstance(value, list) else [value, 2 * value])]]
     return {"boolean": [not value], "choice": option["choices"]}.get(option["type"], [])
 
 

@@ -12,7 +12,7 @@ import matplotlib.pyplot as plt
 import pytest
 
 import electionlab as el
-from electionlab.sweeps import Estimate, Setting, Tradeoff, choice, plot_text
+from electionlab.sweeps import Estimate, Rate, Setting, Tradeoff, choice, plot_text
 
 
 @pytest.fixture(autouse=True)
@@ -30,10 +30,10 @@ def made(*rows: tuple[Any, ...], ranges: Any = None, limit: float = 1) -> Tradeo
     ranges = ranges or [(200 + 50 * k, 400 + 50 * k) for k in range(len(rows))]
     swept = el.sweep(el.Raft(3), {"election_timeout_ms": ranges}, trials=1)
     settings = [
-        Setting(dict(point.values), time, rate, objection=objection)
+        Setting(dict(point.values), time, Rate(**vars(rate)), objection=objection)
         for point, (time, rate, objection, *_) in zip(swept.points, rows, strict=True)
     ]
-    return Tradeoff(tuple(settings), limit, "agreed_ms", "p99", swept, ("<note>",))
+    return Tradeoff(tuple(settings), limit, 0.1, "agreed_ms", "p99", swept, ("<note>",))
 
 
 EVERY_KIND = [
@@ -58,7 +58,6 @@ def test_the_best_is_the_fastest_whose_upper_end_is_within_the_limit() -> None:
     result = made(*EVERY_KIND)
     assert list(result.to_frame()["verdict"]) == [row[-1] for row in EVERY_KIND]
     assert result.best is result.settings[7]
-    assert choice.choose(result.settings, 1, tie=0.1) is result.settings[8]
     assert made(*EVERY_KIND[:7]).best is None
 
 
@@ -86,14 +85,14 @@ def test_a_rate_above_a_tiny_limit_is_not_shown_as_negligible() -> None:
     assert "0.002 (0.0018-0.0022)" in str(made((about(100), about(0.002), ""), limit=0.001))
 
 
-def test_the_figure_draws_bounds_as_bounds_and_keeps_outliers_off_its_scale() -> None:
+def test_the_figure_draws_bounds_as_bounds_and_has_room_for_the_slowest() -> None:
     ax = made(*EVERY_KIND).plot(ax=plt.figure().add_subplot())
     assert drawn(ax, "best") == [(1, 500)]
     assert drawn(ax, "bound-left") == [(900, 250), (1, 500)]
     assert drawn(ax, "bound-right") == [(5e3, 200)]
     assert [time for _, time in drawn(ax, "ruled-out")] == [100, 150]
-    assert len(drawn(ax, "bound-up")) == 2
-    assert ax.get_ylim()[1] < 1000
+    assert len(drawn(ax, "bound-up")) == 1
+    assert ax.get_ylim()[1] > 50_000
     assert all(ax.viewLim.contains(*place) for place in drawn(ax, "setting"))
 
 

@@ -44,6 +44,13 @@ def counted_at_least(protocol: Any, events: int, **setup: Any) -> float:
     return intervals.of_count(count)[0] * MONTH_MS / (cluster.now - start_ms)
 
 
+def test_a_lease_that_is_as_short_as_the_step_of_its_time_stamps_is_not_called_safe() -> None:
+    lease = el.KubernetesLease(
+        5, lease_duration_ms=1000, renew_deadline_ms=600, retry_period_ms=125
+    )
+    assert bound(lease) > counted_at_least(lease, 10**5) > 0
+
+
 @pytest.mark.parametrize("name", FAMILIES)
 def test_a_network_that_cannot_miss_a_deadline_has_a_rate_of_zero(name: str) -> None:
     rate = el.sweeps.spurious_elections(FAMILIES[name], count_events=10**5)

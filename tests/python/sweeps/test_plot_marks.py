@@ -353,7 +353,7 @@ def test_the_caption_names_the_experiment_the_delay_and_the_fixed_values() -> No
     )
     ax = result.at(heartbeat_interval_ms=37).plot_ecdf("agreed_ms", ax=axes())
     for fact in ("Raft", "pause", "13 ms", "37 ms"):
-        assert fact in marked(ax, "caption")[0].get_text()
+        assert fact in marked(ax, "caption")[0].get_text().replace("\n", " ")
 
 
 def test_a_parameter_of_a_function_gets_a_unit_only_if_the_settings_show_it() -> None:

@@ -170,6 +170,7 @@ def test_a_leader_that_is_deposed_once_gives_only_a_bound(count_events: int) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:the product")
 def test_timeouts_that_last_a_term_are_weighted_by_its_length() -> None:
     """Thirty simulated days had 1,745 elections. A new leader has ten times that rate."""
     etcd = el.presets["etcd"].from_settings(

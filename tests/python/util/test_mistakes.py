@@ -209,7 +209,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("el.sweep(el.Raft(5), {'loss_probability': [0]})", ValueError, "network.loss_probability"),
     ("el.sweep(el.Raft(5), {'nodes': 3})", ValueError, "over list"),
     ("el.sweep(el.Raft(5), experiment='leader_crash')", ValueError, "leader_crash()"),
-    ("el.sweep(el.Raft(5), experiment=el.experiments.pause).experiment == 'pause()'", WORKS, ""),
+    ("el.sweep(el.Raft(5), experiment=el.experiments.pause).points[0].kind == 'pause'", WORKS, ""),
     ("el.sweep(el.Raft(5), trials=1e2)", ValueError, "trials"),
     ("never_elects()[0].estimate('agreed_ms')", UsageWarning, "agreed_ms 7 horizon_ms [(150,"),
     ("never_elects().estimates('agreed_ms')", UsageWarning, "agreed_ms 7 horizon_ms"),

@@ -130,7 +130,8 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
             .renewal = options.retry_period + options.renew_deadline,
             .request = std::min(
                 {options.request_timeout, options.renew_deadline,
-                 Duration{(options.lease_duration - options.retry_period - seconds(1)).ns / 3}})}};
+                 Duration{std::max<std::int64_t>(
+                     1, (options.lease_duration - options.retry_period - seconds(1)).ns / 3)}})}};
 }
 
 View KubernetesLease::view(const State& s, const Context& ctx) {
