@@ -8,9 +8,9 @@ from rare_events import ROWS, Case, judge, main, summarize
 import electionlab as el
 
 
-@pytest.mark.parametrize("estimator", ROWS)
-def test_estimates_of_rare_events_agree_with_counting(estimator: str) -> None:
-    assert main(["--estimator", estimator, "--configurations", "6", "--seed", "1"]) == 0
+@pytest.mark.parametrize(("estimator", "cases"), [("tail", "6"), ("spurious_elections", "20")])
+def test_estimates_of_rare_events_agree_with_counting(estimator: str, cases: str) -> None:
+    assert main(["--estimator", estimator, "--configurations", cases, "--seed", "1"]) == 0
 
 
 def test_a_wrong_value_without_a_warning_misses_the_goals() -> None:
