@@ -65,7 +65,7 @@ int main(int argc, char** argv) {
     }
     std::printf("%u nodes, shuffle %lld: node %u leads after %.0f s of simulated time\n", nodes,
                 static_cast<long long>(shuffle), cluster->leader(), cluster->now().to_ms() / 1e3);
-    std::printf("ELECTION messages %lld, by the order %lld, n H_n %.0f\n",
+    std::printf("Election messages %lld, by the order %lld, n H_n %.0f\n",
                 static_cast<long long>(messages), static_cast<long long>(expected), mean);
     std::printf("%.1f s (%.1f s of CPU), %.2f M events/s, %.0f MB at most\n", seconds,
                 static_cast<double>(usage.ru_utime.tv_sec) +

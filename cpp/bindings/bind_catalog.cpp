@@ -27,6 +27,9 @@ Value texts(const std::vector<std::string>& names) {
 }
 
 Value field_value(const FieldInfo& field) {
+    if (field.is_ballot) {
+        return Value::Dict{{"name", field.name}, {"type", "ballot"}};
+    }
     Value::Dict dict{{"name", field.name}, {"type", enum_name(field.type)}};
     if (field.is_node()) {
         dict.emplace_back("is_node", true);

@@ -30,6 +30,11 @@ namespace electionlab::bindings {
 
 py::object pending_list(const Cluster& cluster);
 
+BoundEvent bound_event(const Event& event, const Cluster& cluster) {
+    return {event, &cluster.description(), cluster.labels(), py::weakref(python_object(cluster)),
+            cluster.rewinds()};
+}
+
 namespace {
 
 // Wraps an event in a Python object. This is faster than `py::cast`, because the type is looked up
@@ -37,8 +42,8 @@ namespace {
 py::object event_object(const Event& event, const Cluster& cluster) {
     static const py::detail::type_info* const type = py::detail::get_type_info(typeid(BoundEvent));
     return py::reinterpret_steal<py::object>(py::detail::type_caster_generic::cast(
-        new BoundEvent{event, &cluster.description(), cluster.labels()},
-        py::return_value_policy::take_ownership, {}, type, nullptr, nullptr));
+        new BoundEvent(bound_event(event, cluster)), py::return_value_policy::take_ownership, {},
+        type, nullptr, nullptr));
 }
 
 Holder<Cluster> make(const py::object& protocol, std::int64_t nodes, const py::dict& options,
@@ -267,19 +272,19 @@ void bind_cluster(py::module_& m) {
              py::arg("watch"), py::arg("condition") = py::none(),
              py::arg("new_leader") = py::none(), "See electionlab.Cluster.run.")
         .def(
-            "_settle_step",
+            "_deliver_next",
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
                 const ClusterGuard guard(c);
-                const Event* event = c.settle_step();
+                const Event* event = c.deliver_next();
                 return event != nullptr ? event_object(*event, c) : py::none();
             },
-            "Runs one event of electionlab.Cluster.settle. Returns None if there are no more.")
+            "Runs one event of electionlab.Cluster.deliver_all. Returns None if there are no more.")
         .def(
             "act",
             [](Cluster& c, const py::dict& action) {
                 const Action read = read_action(c, action);
                 const ClusterGuard guard(c);
-                return BoundEvent{c.apply(read), &c.description(), c.labels()};
+                return bound_event(c.apply(read), c);
             },
             py::arg("action"),
             "Applies an action to the cluster now, such as a fault, a message, a timer or a "
@@ -288,6 +293,14 @@ void bind_cluster(py::module_& m) {
             "Returns:\n    The event, which is one step of the run.\n\n"
             "Raises:\n    ValueError: The action is unknown, out of range, or refers to a message "
             "or timer that does not exist. The cluster is unchanged.")
+        .def(
+            "_starts_node_before",
+            [](Cluster& c, const py::dict& action) {
+                return c.starts_node_before(read_action(c, action));
+            },
+            py::arg("action"), "Whether `act` would first let a node start.")
+        .def_property_readonly("_rewinds", &Cluster::rewinds,
+                               "How often the cluster has gone back.")
         .def(
             "_act_after",
             [](Cluster& c, double ms, const py::dict& action) {
@@ -496,6 +509,12 @@ void bind_cluster(py::module_& m) {
                 return epoch_text(c.description().about, epoch, c.labels());
             },
             py::arg("epoch"), "An epoch as a person reads it.")
+        .def(
+            "_own_epoch",
+            [](const Cluster& c, Epoch epoch) {
+                return to_python(own_epoch(c.description().about, epoch), c.labels());
+            },
+            py::arg("epoch"), "An epoch in the protocol's own form: a number, a Ballot or None.")
         .def(
             "_time_limit_ms", [](const Cluster& c) { return c.time_limit().to_ms(); },
             "The default limit of a wait that begins now.")

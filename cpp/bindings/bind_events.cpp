@@ -8,6 +8,7 @@
 #include <pybind11/pybind11.h>
 #include <pybind11/typing.h>
 
+#include "electionlab/node/display.h"
 #include "electionlab/sim/action.h"
 
 #include "convert.h"
@@ -59,23 +60,55 @@ std::uint64_t hash_of_event(const BoundEvent& e) {
     return hash;
 }
 
+// The engine stores a message's receiver as `node`. Its `peer` is the sender, or a timer's peer.
+template <class Bound>
+auto sender_of(const Bound& e) {
+    return label_of(e.event.message_kind >= 0 ? e.event.peer : no_node, e.labels);
+}
+template <class Bound>
+auto receiver_of(const Bound& e) {
+    return label_of(e.event.message_kind >= 0 ? e.event.node : no_node, e.labels);
+}
+template <class Bound>
+auto about_of(const Bound& e) {
+    return label_of(e.event.timer >= 0 ? e.event.peer : no_node, e.labels);
+}
+
+// The part of a repr that names an event's message or timer, and its nodes.
+template <class Bound>
+std::string subject_repr(const Bound& e) {
+    const auto node = [&](const std::string& name, NodeId id) {
+        return id == no_node ? "" : ", " + name + "=" + show(e.labels.label(id));
+    };
+    if (e.event.message_kind >= 0) {
+        return ", message_kind=" + show(message_name(*e.description, e.event.message_kind)) +
+               node("sender", e.event.peer) + node("receiver", e.event.node);
+    }
+    if (e.event.timer >= 0) {
+        return node("node", e.event.node) +
+               ", timer=" + show(timer_name(*e.description, e.event.timer)) +
+               node("about", e.event.peer);
+    }
+    return node("node", e.event.node);
+}
+
+// The first sentence that a trace has for an event, but without the contents of its message.
+std::string event_sentence(const BoundEvent& e) {
+    TraceRow row;
+    row.kind = e.event.kind;
+    row.detail = e.event.detail;
+    row.node = e.event.node;
+    row.peer = e.event.peer;
+    row.message = e.event.message;
+    row.message_kind = e.event.message_kind;
+    row.timer = e.event.timer;
+    return Trace(e.description, e.labels).sentence(row);
+}
+
 std::string event_repr(const BoundEvent& e) {
     std::string text = "Event(step=" + std::to_string(e.event.step) +
                        ", at_ms=" + ms_text(e.event.at) + ", kind='" +
-                       std::string(enum_name(e.event.kind)) + "'";
-    if (e.event.node != no_node) {
-        text += ", node=" + show(e.labels.label(e.event.node));
-    }
-    if (e.event.peer != no_node) {
-        text += ", peer=" + show(e.labels.label(e.event.peer));
-    }
-    if (e.event.message_kind >= 0) {
-        text += ", message_kind='" +
-                std::string(message_name(*e.description, e.event.message_kind)) + "'";
-    }
-    if (e.event.timer >= 0) {
-        text += ", timer='" + std::string(timer_name(*e.description, e.event.timer)) + "'";
-    }
+                       std::string(enum_name(e.event.kind)) + "'" + subject_repr(e);
     if (e.event.kind == RowKind::action) {
         text +=
             ", action='" + std::string(enum_name(static_cast<ActionKind>(e.event.detail))) + "'";
@@ -90,13 +123,18 @@ struct BoundPending {
     PendingEvent event;
     const Description* description;
     NodeLabels labels;
+    py::object unpickled_fields{};  // a ballot would not survive the conversion to a `Value`
+
+    [[nodiscard]] py::object fields() const {
+        return unpickled_fields ? unpickled_fields : to_python(event.fields);
+    }
 };
 
 bool same_pending(const BoundPending& a, const BoundPending& b) {
     const PendingEvent &x = a.event, &y = b.event;
     return x.kind == y.kind && x.at == y.at && x.node == y.node && x.peer == y.peer &&
-           x.message == y.message && x.copy == y.copy && x.sent == y.sent && x.fields == y.fields &&
-           a.labels == b.labels &&
+           x.message == y.message && x.copy == y.copy && x.sent == y.sent &&
+           a.fields().equal(b.fields()) && a.labels == b.labels &&
            message_name(*a.description, x.message_kind) ==
                message_name(*b.description, y.message_kind) &&
            timer_name(*a.description, x.timer) == timer_name(*b.description, y.timer);
@@ -124,7 +162,7 @@ auto numbers_of(PendingEvent& e) {
 }
 
 template <class Bound>
-py::tuple reduce(Bound e, const Value& fields) {
+py::tuple reduce(Bound e, const py::object& fields) {
     py::list numbers;
     std::apply([&](auto... each) { (numbers.append(static_cast<std::int64_t>(each)), ...); },
                numbers_of(e.event));
@@ -132,21 +170,25 @@ py::tuple reduce(Bound e, const Value& fields) {
         py::module_::import("electionlab._core").attr("_restore_event"),
         py::make_tuple(std::same_as<Bound, BoundPending>, numbers,
                        std::string(message_name(*e.description, e.event.message_kind)),
-                       std::string(timer_name(*e.description, e.event.timer)), to_python(fields),
-                       e.description->about.epoch_word, to_python(e.labels.all())));
+                       std::string(timer_name(*e.description, e.event.timer)), fields,
+                       e.description->about.epoch_word, e.description->about.ballot_base,
+                       to_python(e.labels.all())));
 }
 
 // Rebuilds a pickled event. An event looks up the names of its message and timer in its protocol's
 // `Description`, but that protocol may not be loaded in this process. The event therefore gets a
-// minimal `Description` that holds only those two names and the word for an epoch.
+// minimal `Description` that holds only those two names and the form of an epoch.
 py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
                          const std::string& timer, const py::object& fields,
-                         const std::string& epoch_word, const py::object& all_labels) {
+                         const std::string& epoch_word, Epoch ballot_base,
+                         const py::object& all_labels) {
     const NodeLabels labels = NodeLabels::from_all(from_python(all_labels, "labels"));
-    static std::map<std::tuple<std::string, std::string, std::string>, Description> descriptions;
-    auto& [key, names] = *descriptions.try_emplace({message, timer, epoch_word}).first;
+    static std::map<std::tuple<std::string, std::string, std::string, Epoch>, Description>
+        descriptions;
+    auto& [key, names] = *descriptions.try_emplace({message, timer, epoch_word, ballot_base}).first;
     if (names.timers.empty()) {
         names.about.epoch_word = std::get<2>(key);
+        names.about.ballot_base = ballot_base;
         names.messages.push_back({message, {}});
         names.timers.push_back(timer);
     }
@@ -163,9 +205,7 @@ py::object restore_event(bool is_pending, const py::list& numbers, const std::st
     if (!is_pending) {
         return py::cast(BoundEvent{filled(Event{}), &names, labels});
     }
-    PendingEvent pending = filled(PendingEvent{});
-    pending.fields = from_python(fields, "fields");
-    return py::cast(BoundPending{std::move(pending), &names, labels});
+    return py::cast(BoundPending{filled(PendingEvent{}), &names, labels, fields});
 }
 
 }  // namespace
@@ -175,7 +215,8 @@ py::object pending_list(const Cluster& cluster);
 static void bind_past_event(py::module_& m) {
     using B = BoundEvent;
     py::class_<B>(m, "Event", py::custom_type_setup(forbid_construction),
-                  "One step of a cluster: what happened, where, and the node's view after it.")
+                  "One step of a cluster: what happened, where, and the node's view after it. "
+                  "``print`` tells it in words, with what the node did.")
         .def_property_readonly(
             "step", [](const B& e) { return e.event.step; }, "The event's number, counted from 1.")
         .def_property_readonly(
@@ -188,9 +229,12 @@ static void bind_past_event(py::module_& m) {
             "node", [](const B& e) { return label_of(e.event.node, e.labels); },
             "The node where it happened (for a message, the receiver), or None for the whole "
             "cluster.")
-        .def_property_readonly(
-            "peer", [](const B& e) { return label_of(e.event.peer, e.labels); },
-            "The sender of a message, or the peer that a timer is for; None otherwise.")
+        .def_property_readonly("sender", &sender_of<B>,
+                               "The sender of the message, or None if there is no message.")
+        .def_property_readonly("receiver", &receiver_of<B>,
+                               "The receiver of the message, or None if there is no message.")
+        .def_property_readonly("about", &about_of<B>,
+                               "The peer that the timer is for, or None if it is for no peer.")
         .def_property_readonly(
             "message", [](const B& e) { return e.event.message; },
             "The number of the message; -1 when there is none.")
@@ -230,10 +274,19 @@ static void bind_past_event(py::module_& m) {
         .def_property_readonly(
             "_epoch_word", [](const B& e) { return e.description->about.epoch_word; },
             "The protocol's word for an epoch.")
+        .def_property_readonly(
+            "_own_epoch",
+            [](const B& e) {
+                return to_python(own_epoch(e.description->about, e.event.view.epoch), e.labels);
+            },
+            "The epoch in the protocol's own form: a number, a Ballot or None.")
+        .def_readonly("_cluster", &B::cluster, "A weak reference to the cluster, or None.")
+        .def_readonly("_rewinds", &B::rewinds, "How often the cluster had gone back before.")
+        .def_property_readonly("_sentence", &event_sentence, "What happened, in words.")
         .def(
             "__eq__", [](const B& a, const B& b) { return same(a, b); }, py::is_operator())
         .def("__hash__", [](const B& e) { return static_cast<py::ssize_t>(hash_of_event(e) >> 1); })
-        .def("__reduce__", [](const B& e) { return reduce(e, Value{}); })
+        .def("__reduce__", [](const B& e) { return reduce(e, py::none()); })
         .def("__repr__", &event_repr);
 }
 
@@ -264,9 +317,12 @@ void bind_events(py::module_& m) {
         .def_property_readonly(
             "node", [](const Q& e) { return label_of(e.event.node, e.labels); },
             "The receiver of the message, or the timer's node.")
-        .def_property_readonly(
-            "peer", [](const Q& e) { return label_of(e.event.peer, e.labels); },
-            "The sender, or the peer that the timer is for; None otherwise.")
+        .def_property_readonly("sender", &sender_of<Q>,
+                               "The sender of the message, or None if there is no message.")
+        .def_property_readonly("receiver", &receiver_of<Q>,
+                               "The receiver of the message, or None if there is no message.")
+        .def_property_readonly("about", &about_of<Q>,
+                               "The peer that the timer is for, or None if it is for no peer.")
         .def_property_readonly(
             "message", [](const Q& e) { return e.event.message; },
             "The message's number, for deliver, drop, duplicate and delay; -1 otherwise.")
@@ -288,30 +344,23 @@ void bind_events(py::module_& m) {
             },
             "When the message left (or will leave), in ms; None for other events.")
         .def_property_readonly(
-            "fields", [](const Q& e) { return to_python(e.event.fields); },
+            "fields", [](const Q& e) { return e.fields(); },
             "The message's fields, or the scheduled action, as a dictionary.")
         .def(
             "__eq__", [](const Q& a, const Q& b) { return same_pending(a, b); }, py::is_operator())
         .def("__hash__",
              [](const Q& e) { return static_cast<py::ssize_t>(hash_of_pending(e) >> 1); })
-        .def("__reduce__", [](const Q& e) { return reduce(e, e.event.fields); })
+        .def("__reduce__", [](const Q& e) { return reduce(e, e.fields()); })
         .def("__repr__", [](const Q& e) {
             std::string text =
                 "PendingEvent(kind='" + std::string(enum_name(e.event.kind)) +
                 "', at_ms=" + (e.event.at == Instant::never() ? "None" : ms_text(e.event.at)) +
-                ", node=" + show(e.labels.label(e.event.node));
+                subject_repr(e);
             if (e.event.waits != WaitReason::none) {
                 text += ", waits='" + std::string(enum_name(e.event.waits)) + "'";
             }
-            if (e.event.message >= 0) {
-                text += ", peer=" + show(e.labels.label(e.event.peer)) +
-                        ", message=" + std::to_string(e.event.message) + ", message_kind='" +
-                        std::string(message_name(*e.description, e.event.message_kind)) + "'";
-            }
-            if (e.event.timer >= 0) {
-                text += ", timer='" + std::string(timer_name(*e.description, e.event.timer)) + "'";
-                text +=
-                    e.event.peer == no_node ? "" : ", peer=" + show(e.labels.label(e.event.peer));
+            if (py::bool_(e.fields())) {
+                text += ", fields=" + std::string(py::repr(e.fields()));
             }
             return text + ")";
         });

@@ -42,8 +42,7 @@ auto make_session(const py::object& first, const py::dict& options) {
     };
     host.observe = [](Cluster& cluster, const Event& event) {
         between_events(cluster, [&] {
-            return object_of(cluster).attr("_notify")(
-                BoundEvent{event, &cluster.description(), cluster.labels()});
+            return object_of(cluster).attr("_notify")(bound_event(event, cluster));
         });
     };
     return hold(std::make_unique<debugger::Session>(

@@ -126,7 +126,7 @@ void bind_trace(py::module_& m) {
         py::arg("protocol"), py::arg("kind"), py::arg("fields"), py::arg("receiver"),
         "The label and the sign of a message that the engine has not sent.");
     m.def(
-        "epoch_text",
+        "own_epoch",
         [](const py::object& protocol, Epoch epoch, const py::list& labels) {
             const About about =
                 py::isinstance<py::str>(protocol)
@@ -134,10 +134,11 @@ void bind_trace(py::module_& m) {
                     : About{.name = "",
                             .title = "",
                             .ballot_base = protocol.attr("ballot_base").cast<Epoch>()};
-            return epoch_text(about, epoch, NodeLabels::from_all(from_python(labels, "labels")));
+            return to_python(own_epoch(about, epoch),
+                             NodeLabels::from_all(from_python(labels, "labels")));
         },
         py::arg("protocol"), py::arg("epoch"), py::arg("labels"),
-        "An epoch as a person reads it, such as '2.1' for a ballot of Paxos. The protocol is a "
+        "An epoch in the protocol's own form: a number, a Ballot or None. The protocol is a "
         "name in the catalogue or a UserProtocol.");
     m.attr("signs") = names_of<Sign>();
     m.attr("row_kinds") = names_of<RowKind>();

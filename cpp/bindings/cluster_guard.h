@@ -13,10 +13,15 @@
 
 namespace electionlab {
 
-inline bindings::PythonSide& python_side(const Cluster& cluster) {
+inline pybind11::handle python_object(const Cluster& cluster) {
     static const auto* const type = pybind11::detail::get_type_info(typeid(Cluster));
     const pybind11::handle self = pybind11::detail::get_object_handle(&cluster, type);
     EL_ASSERT(self.ptr() != nullptr);
+    return self;
+}
+
+inline bindings::PythonSide& python_side(const Cluster& cluster) {
+    const pybind11::handle self = python_object(cluster);
     return *bindings::holder_in<bindings::Holder<Cluster>>(self.ptr())->get_deleter().side;
 }
 

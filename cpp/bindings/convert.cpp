@@ -28,6 +28,10 @@ py::object to_python(const Value& value) {
         }
         return out;
     }
+    if (value.is_ballot()) {
+        return py::module_::import("electionlab._util.ballot")
+            .attr("Ballot")(to_python(value["round"]), to_python(value["node"]));
+    }
     if (const auto* dict = value.get_if<Value::Dict>()) {
         py::dict out;
         for (const auto& [key, item] : *dict) {

@@ -26,7 +26,13 @@ struct BoundEvent {
     Event event;
     const Description* description;
     NodeLabels labels;
+    /// A weak reference to the cluster, whose trace tells what the node did, or None. The trace may
+    /// hold another event at this step if the cluster has gone back more than `rewinds` times.
+    pybind11::object cluster = pybind11::none();
+    std::int64_t rewinds = 0;
 };
+
+BoundEvent bound_event(const Event& event, const Cluster& cluster);
 
 /// Makes `Class.__new__(Class)` raise TypeError instead of returning an uninitialised object. Pass
 /// this function to `custom_type_setup` when binding a class that has no constructor.

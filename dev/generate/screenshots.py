@@ -138,7 +138,7 @@ def write_readme(browser: Any) -> None:
 def write_logs(browser: Any) -> None:
     """The screenshot of replicated logs in docs/guides/debugger.md."""
     cluster = el.Cluster(el.RaftLog(nodes=5, voters=[1, 2, 3]), seed=1, initial_leader=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.command(1, "Propose", value=101)
     cluster.run_for(100)
     cluster.fire(2, "election")

@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_measures', 'trial_totals', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'own_epoch', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_measures', 'trial_totals', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -79,7 +79,7 @@ class Trace:
         """
 class Event:
     """
-    One step of a cluster: what happened, where, and the node's view after it.
+    One step of a cluster: what happened, where, and the node's view after it. ``print`` tells it in words, with what the node did.
     """
     def __eq__(self, arg0: object) -> bool:
         ...
@@ -90,9 +90,34 @@ class Event:
     def __repr__(self) -> str:
         ...
     @property
+    def _cluster(self) -> typing.Any:
+        """
+        A weak reference to the cluster, or None.
+        """
+    @property
     def _epoch_word(self) -> str:
         """
         The protocol's word for an epoch.
+        """
+    @property
+    def _own_epoch(self) -> typing.Any:
+        """
+        The epoch in the protocol's own form: a number, a Ballot or None.
+        """
+    @property
+    def _rewinds(self) -> int:
+        """
+        How often the cluster had gone back before.
+        """
+    @property
+    def _sentence(self) -> str:
+        """
+        What happened, in words.
+        """
+    @property
+    def about(self) -> int | str | None:
+        """
+        The peer that the timer is for, or None if it is for no peer.
         """
     @property
     def action(self) -> str:
@@ -135,19 +160,24 @@ class Event:
         The node where it happened (for a message, the receiver), or None for the whole cluster.
         """
     @property
-    def peer(self) -> int | str | None:
-        """
-        The sender of a message, or the peer that a timer is for; None otherwise.
-        """
-    @property
     def reason(self) -> str:
         """
         Why a message was lost: 'loss', 'cut', 'receiver_down', 'sender_crashed' or 'by_hand'; empty otherwise.
         """
     @property
+    def receiver(self) -> int | str | None:
+        """
+        The receiver of the message, or None if there is no message.
+        """
+    @property
     def role(self) -> str:
         """
         The node's role after the step.
+        """
+    @property
+    def sender(self) -> int | str | None:
+        """
+        The sender of the message, or None if there is no message.
         """
     @property
     def step(self) -> int:
@@ -171,6 +201,11 @@ class PendingEvent:
         ...
     def __repr__(self) -> str:
         ...
+    @property
+    def about(self) -> int | str | None:
+        """
+        The peer that the timer is for, or None if it is for no peer.
+        """
     @property
     def at_ms(self) -> typing.Any:
         """
@@ -207,9 +242,14 @@ class PendingEvent:
         The receiver of the message, or the timer's node.
         """
     @property
-    def peer(self) -> int | str | None:
+    def receiver(self) -> int | str | None:
         """
-        The sender, or the peer that the timer is for; None otherwise.
+        The receiver of the message, or None if there is no message.
+        """
+    @property
+    def sender(self) -> int | str | None:
+        """
+        The sender of the message, or None if there is no message.
         """
     @property
     def sent_ms(self) -> typing.Any:
@@ -255,6 +295,10 @@ class Cluster:
     def _complete_before_change(self, snapshot: typing.Any) -> None:
         """
         Calls `snapshot._complete` before the next change, if the snapshot still exists.
+        """
+    def _deliver_next(self) -> Event | None:
+        """
+        Runs one event of electionlab.Cluster.deliver_all. Returns None if there are no more.
         """
     def _diagnosis(self) -> typing.Any:
         """
@@ -312,6 +356,10 @@ class Cluster:
         """
         A node's state as a dictionary of its fields.
         """
+    def _own_epoch(self, epoch: typing.SupportsInt | typing.SupportsIndex) -> typing.Any:
+        """
+        An epoch in the protocol's own form: a number, a Ballot or None.
+        """
     def _peek_trace(self, action: dict[str, typing.Any] | None = None) -> Trace:
         """
         The trace that the next event or the action would produce. The cluster is unchanged.
@@ -340,10 +388,6 @@ class Cluster:
         """
         The names of the services, in the order of their ids.
         """
-    def _settle_step(self) -> Event | None:
-        """
-        Runs one event of electionlab.Cluster.settle. Returns None if there are no more.
-        """
     def _shown(self, node: typing.Any) -> typing.Any:
         """
         What the protocol shows of a node in pictures.
@@ -351,6 +395,10 @@ class Cluster:
     def _start_trial(self, trial: typing.SupportsInt | typing.SupportsIndex) -> None:
         """
         Resets the cluster to run another trial of the same seed. Requires record=False.
+        """
+    def _starts_node_before(self, action: dict[str, typing.Any]) -> bool:
+        """
+        Whether `act` would first let a node start.
         """
     def _time_limit_ms(self) -> float:
         """
@@ -447,6 +495,11 @@ class Cluster:
         Whether trace and history are kept.
         """
     @property
+    def _rewinds(self) -> int:
+        """
+        How often the cluster has gone back.
+        """
+    @property
     def acting_leaders(self) -> list[int | str]:
         """
         The labels of the nodes that act as leader, in sorted order.
@@ -541,7 +594,7 @@ class Session:
         """
         The index of the current branch.
         """
-def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg4: typing.Any, arg5: str, arg6: typing.Any) -> typing.Any:
+def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg4: typing.Any, arg5: str, arg6: typing.SupportsInt | typing.SupportsIndex, arg7: typing.Any) -> typing.Any:
     """
     Rebuilds a pickled Event or PendingEvent.
     """
@@ -608,10 +661,6 @@ def draw_distribution(value: typing.Any, size: typing.SupportsInt | typing.Suppo
     """
     Samples a delay distribution exactly as the engine does, in milliseconds.
     """
-def epoch_text(protocol: typing.Any, epoch: typing.SupportsInt | typing.SupportsIndex, labels: list[typing.Any]) -> str:
-    """
-    An epoch as a person reads it, such as '2.1' for a ballot of Paxos. The protocol is a name in the catalogue or a UserProtocol.
-    """
 def exchange_at_once(stdin: typing.SupportsInt | typing.SupportsIndex, stdout: typing.SupportsInt | typing.SupportsIndex, line: bytes) -> tuple[int, bytes]:
     """
     Sends a line and a newline to a program, unless earlier output is waiting. Returns the number of bytes sent, and the output that has come at once.
@@ -647,6 +696,10 @@ def message_label(protocol: str, kind: str, fields: typing.Any, receiver: typing
 def option_warnings(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> list[str]:
     """
     Warnings about options that are allowed but risky, one sentence each.
+    """
+def own_epoch(protocol: typing.Any, epoch: typing.SupportsInt | typing.SupportsIndex, labels: list[typing.Any]) -> typing.Any:
+    """
+    An epoch in the protocol's own form: a number, a Ballot or None. The protocol is a name in the catalogue or a UserProtocol.
     """
 def phi_of_deviations(z: typing.Annotated[numpy.typing.ArrayLike, numpy.float64]) -> typing.Any:
     """

@@ -591,7 +591,7 @@ def fire(
     if isinstance(node, PendingEvent):
         if node.kind != "timer" or timer:
             raise ValueError(f"node={node!r}: must be a node and a timer's name, or a timer")
-        return _make_action("fire", node=node.node, timer=node.timer, about=node.peer)
+        return _make_action("fire", node=node.node, timer=node.timer, about=node.about)
     if not timer:
         raise ValueError(
             f"timer={timer!r}: must be a timer's name; start_election({node!r}) chooses the timer "

@@ -6,6 +6,7 @@ The results of sweeps, checks and studies are in `electionlab.sweeps`, `election
 
 from electionlab._core import Event, PendingEvent
 from electionlab._util.attributes import public_module
+from electionlab._util.ballot import Ballot
 from electionlab._util.validation import UsageWarning
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Diagnosis, Failover, LogEntry, Nodes
@@ -14,6 +15,7 @@ from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import Note, Row, TraceError
 
 __all__ = [
+    "Ballot",
     "Diagnosis",
     "Event",
     "Failover",

@@ -214,7 +214,7 @@ CLAIMS: dict[str, Callable[..., Any]] = {
     r"^Node (\d) hears no leader, so it asks every higher node: are you alive\?":
         lambda e, n: e.found("timer", node=n, timer="leader") and n < len(e.members)
         and [row["peer"] for row in e.found("send", node=n)] == list(e.members[n:]),
-    r"^Node (\d) is higher than node (\d), so it answers OK: leave it to me\.":
+    r"^Node (\d) is higher than node (\d), so it answers Ok: leave it to me\.":
         lambda e, a, b: a > b and e.found("send", node=a, peer=b, message_kind="Ok"),
     r"^No node above node (\d) is alive, so nobody answers it\.": lambda e, n: max(e.live) == n,
     r"^No higher node has answered node (\d) in time, so ": bully_waited_in_vain,
@@ -417,7 +417,7 @@ THINGS = {
     r"blue ring": r"\.el-lease",
     r"form a ring|around the ring": r"\.el-edges|\.one-node",  # one node has no links
     r"sends a list|to the list and": r"^@[\d ]+$",
-    r"answers OK": r"^@OK",
+    r"answers Ok": r"^@Ok",
     r"says (yes|no)": r"\.el-says-{}",
     r"network splits|links are cut": r"\.el-wall|\.el-cut",
     r"crashes": r"crashed",

@@ -176,9 +176,9 @@ def test_logs_show_text_values_and_change_members_by_label(browser: Any) -> None
     protocol = el.RaftLog(nodes=[*NAMES, "dave"], voters=NAMES)
     cluster = el.Cluster(protocol, seed=1, initial_leader="bob")
     for value in ("x=1", "{<b>} and a value that is much too long for its cell"):
-        cluster.settle()
+        cluster.deliver_all()
         cluster.propose(value)
-    cluster.settle()
+    cluster.deliver_all()
     with Watched(browser) as watched:
         watched.show(Session(cluster))
         page = watched.page
@@ -187,7 +187,7 @@ def test_logs_show_text_values_and_change_members_by_label(browser: Any) -> None
         expect(page.locator("[aria-label='membership of node bob']")).to_have_value("voter")
         page.select_option("[aria-label='membership of node dave']", "learner")
         page.wait_for_selector("[data-log='2'] >> text={alice,bob,carol}+{dave}")
-        command(page, "Run", "settle")
+        command(page, "Run", "deliver all")
         page.wait_for_selector("[data-node='4'][data-membership=learner]")
         watched.screenshot("labels-logs")
         open_commands(page, 2)

@@ -22,7 +22,7 @@ from tests.browser.views import (
 def session_with_logs() -> Session:
     """Node 2 has taken over from node 1, node 4 is a learner, and node 5 is not a member."""
     cluster = el.Cluster(el.RaftLog(5, voters=[1, 2, 3]), seed=1, initial_leader=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.command(1, "TakeSnapshot")
     cluster.fire(2, "election")
     cluster.run_for(40)
@@ -71,7 +71,7 @@ def test_the_full_view_proposes_values_and_changes_members(browser: Any) -> None
         watched.screenshot("logs-full")
         page.select_option("[aria-label='membership of node 4']", "voter")
         page.wait_for_selector("[data-log='2'] >> text={1,2,3,4}")
-        command(page, "Run", "settle")
+        command(page, "Run", "deliver all")
         page.wait_for_selector("[data-log='2'] [data-committed] >> text={1,2,3,4}")
         open_commands(page, 2)
         page.fill("[aria-label='command: ChangeVoters voters']", "[2, 3]")
@@ -111,7 +111,7 @@ def test_the_simple_view_proposes_and_changes_members_on_phones_and_projectors(
 
 def test_a_saved_page_shows_logs_and_adds_to_them(browser: Any, tmp_path: Path) -> None:
     cluster = el.Cluster(el.RaftLog(3), seed=1, initial_leader=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.trace.to_html(tmp_path / "logs.html")
     with Watched(browser) as watched:
         watched.page.goto(f"{(tmp_path / 'logs.html').as_uri()}#1@5")
@@ -129,7 +129,7 @@ def test_logs_of_other_protocols_are_shown_and_long_ones_are_shortened(
     command = next(c for c in cluster.protocol.about["commands"] if c["fields"])
     for value in range(1, 21):
         cluster.command(1, command["name"], **{command["fields"][0]["name"]: value})
-        cluster.settle()
+        cluster.deliver_all()
     with Watched(browser) as watched:
         watched.show(Session(cluster))
         watched.page.click("text=Propose a value")

@@ -145,8 +145,8 @@ def test_a_page_offers_the_stepping_calls_of_python(browser: Any, saved: Path) -
         page.goto(f"{saved.as_uri()}#event=0")
         cluster.start(5, after_ms=900)
         enter(5, "start", after_ms=900)
-        cluster.settle()
-        command(page, "Run", "settle")
+        cluster.deliver_all()
+        command(page, "Run", "deliver all")
         expect_event(page, cluster.event_count)
         for wrong, error in (("4", "name=value"), ("trem=4", "current_term")):
             enter(3, "set_state", fields=wrong)

@@ -114,6 +114,8 @@ def test_examples_in_the_docs_run_and_print_the_documented_output(
         printed = io.StringIO()
         with contextlib.redirect_stdout(printed):
             exec(compile(block["code"], where, "exec"), space)
+            for test_name in re.findall(r"^def (test_\w+)\(\)", block["code"], re.M):
+                space[test_name]()
         if after is None or after["kind"] != "text" or text[block.end() : after.start()].strip():
             continue
         said, did = after["code"], printed.getvalue()

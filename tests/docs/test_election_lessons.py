@@ -78,7 +78,7 @@ def test_bully_and_rings_cost_what_the_notebook_predicts() -> None:
     for order in map(list, permutations(range(1, 5))):
         assert book.hops(order) == book.run_election(el.ChangRoberts(order)).messages["Election"]
     lists = [e for e in changed["until=95"].ring.pending if e.message_kind == "Election"]
-    assert [(event.peer, event.node) for event in lists] == [(4, 1)]
+    assert [(event.sender, event.node) for event in lists] == [(4, 1)]
     assert book.late.metrics["split_brain_ms"] > 0
     assert changed["one_way_delay_ms=100"].late.metrics["candidacies"] == 0
 

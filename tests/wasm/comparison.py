@@ -76,7 +76,7 @@ def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
         add_session(
             f"{about['name']}, session", el.protocols.make_protocol(about["name"], 4), REQUESTS
         )
-    add_session("animation", el.Raft(3), [{"do": "settle"}, {"do": "animation", "event": 2}])
+    add_session("animation", el.Raft(3), [{"do": "deliver_all"}, {"do": "animation", "event": 2}])
     add_session("labels", el.RaftLog([2**62, 0, 2, 1]), REQUESTS)
     add_session("names", el.ZkRecipe(["é", "a b", "<c>"]), [{"do": "animation", "event": 2}])
     add_session("large Raft", el.Raft(70), [])

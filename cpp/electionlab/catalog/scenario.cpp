@@ -218,8 +218,8 @@ class Runner {
         if (d.name == "run") {
             return run_on(d);
         }
-        if (d.name == "settle") {
-            return settle();
+        if (d.name == "deliver_all") {
+            return deliver_all();
         }
         if (d.name == "tell") {
             return tell(!d.words.empty() && d.words[0] == "brief");
@@ -319,11 +319,11 @@ class Runner {
 
     static constexpr std::int64_t max_steps = 1'000'000;
 
-    std::string settle() {
-        for (std::int64_t left = max_steps; cluster_->settle_step() != nullptr; --left) {
+    std::string deliver_all() {
+        for (std::int64_t left = max_steps; cluster_->deliver_next() != nullptr; --left) {
             count_steps(1);
             if (left == 0) {
-                invalid("settle", std::to_string(max_steps) + " events",
+                invalid("deliver_all", std::to_string(max_steps) + " events",
                         "the nodes never stop answering each other's messages");
             }
         }

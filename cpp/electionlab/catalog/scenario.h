@@ -17,7 +17,7 @@
 //     step [COUNT]             runs COUNT events, by default 1
 //     run for_ms=T | until_ms=T | leader | agreement | violation   [within_ms=T, 60000]
 //     run [node=] [role=] [epoch=] [message=] [within_ms=]  runs until this condition holds
-//     settle                   delivers all messages in flight without letting time pass
+//     deliver_all              delivers all messages in flight without letting time pass
 //     ACTION [WORDS] [entries] applies an action, such as `crash 3` (docs/reference/stepping.md)
 //     deliver KIND A->B        delivers the earliest such message; also drop, duplicate, delay
 //     command NODE NAME [field=...]   gives a command; `send` and `set_state` take fields too

@@ -253,9 +253,9 @@ EL_SMALL std::string event_in_words(const Value& step) {
         return unquoted(name) + (fields.keys().empty() ? "" : "(" + in_words(fields) + ")");
     };
     const Value& message = step["message"];
-    const std::string node = named(step["node"]), to = named(message["to"]);
+    const std::string node = named(step["node"]), to = named(message["receiver"]);
     const std::string sent =
-        with_fields(message["kind"], message["fields"]) + " from " + named(message["from"]);
+        with_fields(message["kind"], message["fields"]) + " from " + named(message["sender"]);
     switch (value_named<StepKind>("step", unquoted(step["step"]))) {
         case StepKind::deliver:
             return to + " receives " + sent;

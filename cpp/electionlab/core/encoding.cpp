@@ -61,8 +61,17 @@ Value decode_field(const FieldInfo& info, const std::int64_t*& at) {
             return info.names.at(static_cast<std::size_t>(*at++));
         case FieldType::duration:
             return Duration{*at++}.to_ms();
-        case FieldType::record:
-            return decode_fields(info.fields, at);
+        case FieldType::record: {
+            const std::int64_t* const words = at;
+            Value record = decode_fields(info.fields, at);
+            if (info.zero_is_none && std::count(words, at, 0) == at - words) {
+                return {};
+            }
+            if (info.is_ballot) {
+                return Value::ballot(words[0], static_cast<NodeId>(words[1]));
+            }
+            return record;
+        }
         case FieldType::text:
             return decode_text(at);
         case FieldType::log_value:
@@ -148,6 +157,14 @@ void check_value(const FieldInfo& info, const Value& value, const std::string& n
             return;
         }
         case FieldType::record: {
+            if (info.zero_is_none && value.is_null()) {
+                return;
+            }
+            if (info.is_ballot) {
+                return need(value.is_ballot(),
+                            "must be None, or a round and a node as text, such as '2.1' for round "
+                            "2 of node 1");
+            }
             Reader in(value, name);
             for (const FieldInfo& field : info.fields) {
                 const Value& given = in.take(field.name);

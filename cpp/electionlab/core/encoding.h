@@ -51,6 +51,8 @@ struct FieldInfo {
     /// apply to each node id.
     std::int64_t low = INT64_MIN;
     std::int64_t high = INT64_MAX;
+    bool zero_is_none = false;  ///< see `ZeroIsNone`
+    bool is_ballot = false;     ///< see `BallotField`
 
     /// Whether the field holds a node.
     [[nodiscard]] bool is_node() const {
@@ -80,6 +82,8 @@ EL_SMALL FieldInfo field_info(std::string_view name) {
     if constexpr (HasFields<T>) {
         info.type = FieldType::record;
         info.fields = field_infos<T>();
+        info.zero_is_none = ZeroIsNone<T>;
+        info.is_ballot = BallotField<T>;
     } else if constexpr (std::same_as<T, bool>) {
         info.type = FieldType::boolean;
     } else if constexpr (NamedEnum<T>) {

@@ -98,6 +98,16 @@ static_assert(BuiltIn<Value> && !BuiltIn<std::vector<Value>>);
 template <class T>
 concept HasFields = requires { T::type_name; };
 
+/// Matches a struct that declares `static constexpr bool is_ballot = true`. Its two fields are a
+/// round and a node. Users see and type it as "round.node".
+template <class T>
+concept BallotField = T::is_ballot;
+
+/// Matches a struct that stands for "nothing" while all its fields are 0, such as a proposal that
+/// nobody has made. Users then see None. It declares `static constexpr bool zero_is_none = true`.
+template <class T>
+concept ZeroIsNone = T::zero_is_none || BallotField<T>;
+
 /// Matches enumerations whose values have names. The values must count up from 0, and `enum_name`
 /// must return an empty string for a value past the last one.
 template <class E>
@@ -297,6 +307,11 @@ Value to_value(const T& value) {
     } else if constexpr (requires { value.to_value(); }) {
         return value.to_value();
     } else if constexpr (HasFields<T>) {
+        if constexpr (ZeroIsNone<T>) {
+            if (value == T{}) {
+                return {};
+            }
+        }
         Value::Dict dict;
         T::for_each_field(value, [&](std::string_view name, const auto& field) {
             dict.emplace_back(std::string(name), to_value(field));
@@ -304,7 +319,11 @@ Value to_value(const T& value) {
                 dict.back().second = detail::as_numbers(dict.back().second);
             }
         });
-        return dict;
+        if constexpr (BallotField<T>) {
+            return Value::ballot(dict[0].second, dict[1].second);
+        } else {
+            return dict;
+        }
     } else if constexpr (NamedEnum<T>) {
         return enum_name(value);
     } else if constexpr (std::same_as<T, bool> || std::same_as<T, NodeId>) {
@@ -337,7 +356,17 @@ Value to_value(const T& value) {
 /// inlined, because GCC 12 would then give a false warning about an empty `std::optional`.
 template <class T>
 EL_SMALL void from_value(const Value& value, T& field) {
-    if constexpr (HasFields<T>) {
+    if constexpr (ZeroIsNone<T>) {
+        if (value.is_null()) {
+            field = T{};
+            return;
+        }
+    }
+    if constexpr (BallotField<T>) {
+        auto& [round, node] = field;
+        from_value(value["round"], round);
+        from_value(value["node"], node);
+    } else if constexpr (HasFields<T>) {
         T::for_each_field(field, [&](std::string_view name, auto& inner) {
             if (const Value* given = value.find(name)) {
                 from_value(*given, inner);

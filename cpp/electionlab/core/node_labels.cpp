@@ -129,6 +129,9 @@ EL_SMALL Value NodeLabels::labelled(const Value& value) const {
     if (value.is_node()) {
         return label(static_cast<NodeId>(*value.get_if<std::int64_t>()));
     }
+    if (value.is_ballot()) {
+        return Value::ballot(value["round"], labelled(value["node"]));
+    }
     if (const auto* list = value.get_if<Value::List>()) {
         Value::List items;
         for (const Value& item : *list) {

@@ -68,6 +68,8 @@ void write(std::string& out, const Value& value) {
         write_number(out, *d);
     } else if (const auto* s = value.get_if<std::string>()) {
         write_text(out, *s);
+    } else if (value.is_ballot()) {
+        write_text(out, in_words(value));
     } else if (const auto* list = value.get_if<Value::List>()) {
         out += '[';
         for (std::size_t k = 0; k < list->size(); ++k) {
@@ -95,6 +97,12 @@ Value& Value::operator=(const Value&) = default;
 Value& Value::operator=(Value&&) noexcept = default;
 Value::~Value() = default;
 bool operator==(const Value& a, const Value& b) { return a.data_ == b.data_; }
+
+Value Value::ballot(Value round, Value node) {
+    Value value = Dict{{"round", std::move(round)}, {"node", std::move(node)}};
+    value.is_ballot_ = true;
+    return value;
+}
 
 const Value* Value::find(std::string_view key) const {
     if (const auto* dict = get_if<Dict>()) {
@@ -138,7 +146,7 @@ static Value without_samples(const Value& value) {
         }
         return items;
     }
-    if (const auto* dict = value.get_if<Value::Dict>()) {
+    if (const auto* dict = value.get_if<Value::Dict>(); dict != nullptr && !value.is_ballot()) {
         Value::Dict items;
         for (const auto& [name, item] : *dict) {
             items.emplace_back(name, name == "gaps_ns" ? Value("...") : without_samples(item));
@@ -159,13 +167,17 @@ std::string show(const Value& value) {
 }
 
 std::string in_words(const Value& dict) {
+    if (dict.is_ballot()) {
+        const auto* name = dict["node"].get_if<std::string>();
+        return show(dict["round"]) + "." + (name != nullptr ? *name : show(dict["node"]));
+    }
     std::string out;
     const Value shown = without_samples(dict);
     for (const auto& [name, value] : *shown.get_if<Value::Dict>()) {
         out += out.empty() ? "" : ", ";
         out += name + " ";
         if (value.get_if<Value::Dict>() != nullptr) {
-            out += "(" + in_words(value) + ")";
+            out += value.is_ballot() ? in_words(value) : "(" + in_words(value) + ")";
         } else if (const auto* text = value.get_if<std::string>()) {
             out += *text;
         } else {

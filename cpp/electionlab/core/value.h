@@ -42,11 +42,16 @@ class Value {
     Value& operator=(Value&&) noexcept;
     ~Value();
 
+    /// Makes a ballot, which is a dictionary of "round" and "node". Every text shows it as
+    /// "round.node", and so does JSON.
+    static Value ballot(Value round, Value node);
+
     [[nodiscard]] const auto& data() const { return data_; }
     [[nodiscard]] bool is_null() const { return std::holds_alternative<std::monostate>(data_); }
     /// Whether this integer is a node id, which users see as the node's label (see node_labels.h).
     /// Comparisons and `to_json` treat a node id like any other integer.
     [[nodiscard]] bool is_node() const { return is_node_; }
+    [[nodiscard]] bool is_ballot() const { return is_ballot_; }
     template <class T>
     [[nodiscard]] const T* get_if() const {
         return std::get_if<T>(&data_);
@@ -69,6 +74,7 @@ class Value {
  private:
     std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Dict> data_;
     bool is_node_ = false;
+    bool is_ballot_ = false;
 };
 
 /// Reads the entries of a dictionary that a caller has given, and rejects unknown keys.
@@ -97,7 +103,8 @@ class Reader {
     std::vector<std::string> known_;
 };
 
-/// Formats a dictionary for use in a sentence, such as "term 3, last_log (term 1, index 4)".
+/// Formats a dictionary for use in a sentence, such as "term 3, last_log (term 1, index 4)". A
+/// ballot becomes "2.1".
 std::string in_words(const Value& dict);
 
 /// Formats a value for an error message. Example results are "3", "'text'" and "[1, 2]".

@@ -206,12 +206,23 @@ Session::Session(std::shared_ptr<Cluster> first, const Value& options, Host host
 Value Session::answer(const Value& request) {
     using S = Session;
     static constexpr std::pair<const char*, Dict (S::*)(const Value&)> handlers[] = {
-        {"hello", &S::hello},     {"state", &S::state},   {"animation", &S::animation},
-        {"step", &S::step},       {"seek", &S::seek},     {"advance", &S::advance},
-        {"run_to", &S::run_to},   {"settle", &S::settle}, {"act", &S::act},
-        {"undo", &S::undo},       {"fork", &S::fork},     {"switch", &S::switch_to},
-        {"compare", &S::compare}, {"rows", &S::rows},     {"bookmark", &S::bookmark},
-        {"record", &S::record},   {"judge", &S::judge}};
+        {"hello", &S::hello},
+        {"state", &S::state},
+        {"animation", &S::animation},
+        {"step", &S::step},
+        {"seek", &S::seek},
+        {"advance", &S::advance},
+        {"run_to", &S::run_to},
+        {"deliver_all", &S::deliver_all},
+        {"act", &S::act},
+        {"undo", &S::undo},
+        {"fork", &S::fork},
+        {"switch", &S::switch_to},
+        {"compare", &S::compare},
+        {"rows", &S::rows},
+        {"bookmark", &S::bookmark},
+        {"record", &S::record},
+        {"judge", &S::judge}};
     for (Branch& each : branches_) {
         each.refresh();
     }
@@ -395,10 +406,10 @@ Value::Dict Session::run_to(const Value& request) {
 // --- changing the run ----------------------------------------------------------------------------
 
 // Delivers all messages in flight without letting time pass.
-Value::Dict Session::settle(const Value& request) {
+Value::Dict Session::deliver_all(const Value& request) {
     save_later_events(false);
     for (std::int64_t events = 0; events < max_events; ++events) {
-        const Event* event = cluster().settle_step();
+        const Event* event = cluster().deliver_next();
         if (event == nullptr) {
             return state(request);
         }

@@ -108,7 +108,7 @@ class Session {
     Dict seek(const Value& request);     // reads the request's keys `event` and `at_ms`
     Dict advance(const Value& request);  // reads the request's key `to_ms`
     Dict run_to(const Value& request);   // reads the request's keys `what` and `within_ms`
-    Dict settle(const Value& request);
+    Dict deliver_all(const Value& request);
     // Reads the request's keys `actions`, `event`, `at_ms` and `unseen`.
     Dict act(const Value& request);
     Dict undo(const Value& request);  // reads the request's key `event`

@@ -184,12 +184,17 @@ EL_SMALL void add_values(const Display* display, ShownNode& node) {
     }
 }
 
-EL_SMALL std::string epoch_text(const About& about, Epoch epoch, const NodeLabels& labels) {
+EL_SMALL Value own_epoch(const About& about, Epoch epoch) {
     const Epoch base = about.ballot_base;
     if (base == 0 || epoch < base || epoch % base == 0) {
-        return std::to_string(epoch);
+        return base != 0 && epoch == 0 ? Value() : Value(epoch);
     }
-    return std::to_string(epoch / base) + "." + labels.text(static_cast<NodeId>(epoch % base));
+    return Value::ballot(epoch / base, static_cast<NodeId>(epoch % base));
+}
+
+EL_SMALL std::string epoch_text(const About& about, Epoch epoch, const NodeLabels& labels) {
+    const Value own = own_epoch(about, epoch);
+    return own.is_ballot() ? in_words(labels.labelled(own)) : std::to_string(epoch);
 }
 
 }  // namespace electionlab

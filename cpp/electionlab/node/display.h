@@ -50,7 +50,7 @@ class ShownField {
  public:
     ShownField(const Value* value, const NodeLabels& labels) : value_(value), labels_(&labels) {}
 
-    /// The field at a path such as "proposal.ballot.round". The field need not exist.
+    /// The field at a path such as "proposal.ballot". The field need not exist.
     ShownField operator[](std::string_view path) const;
     [[nodiscard]] const Value& value() const;
     [[nodiscard]] bool exists() const { return value_ != nullptr; }
@@ -149,6 +149,9 @@ MessageLabel label_of(const Display* display, std::string_view kind, const Shown
                       const Value& receiver);
 /// Adds the values that `display` declares to `node`.
 void add_values(const Display* display, ShownNode& node);
+/// Returns an epoch in the protocol's own form. That is the number itself, unless it encodes a
+/// ballot. The epoch before the first ballot is then null.
+Value own_epoch(const About& about, Epoch epoch);
 /// Returns an epoch as a person reads it, such as "3", or "2.1" for a ballot.
 std::string epoch_text(const About& about, Epoch epoch, const NodeLabels& labels);
 

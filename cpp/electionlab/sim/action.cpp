@@ -152,6 +152,20 @@ EL_SMALL Value with_node_ids(const FieldInfo& field, const Value& value, const A
         const bool is_none = value.is_null() || (labels.are_ids() && value == Value(0));
         return may_be_none && is_none ? no_node : labels.read(value, scope.actors, name);
     }
+    if (field.is_ballot) {
+        const auto* text = value.get_if<std::string>();
+        const std::size_t dot = text == nullptr ? 0 : text->find_first_not_of("0123456789");
+        // A longer round would overflow its epoch.
+        if (dot < 1 || dot > 12 || (*text)[dot] != '.') {
+            return value;
+        }
+        const NodeId node = labels.find_key(text->substr(dot + 1), scope.options.members);
+        if (node == no_node) {
+            invalid(name, show(value),
+                    "the part after the dot " + labels.must_be_a_node(scope.options.members));
+        }
+        return Value::ballot(std::stoll(*text), node);
+    }
     if (field.type == FieldType::optional) {
         return value.is_null() ? value
                                : with_node_ids(field.fields[0], value, scope, name, may_be_none);

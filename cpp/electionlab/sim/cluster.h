@@ -60,10 +60,13 @@ class Cluster {
 
     // --- running the cluster (see `Simulation` for details) ---
     virtual const Event& step() = 0;
+    /// Applies an action. If it needs running nodes, those whose start is due now start first.
     virtual const Event& apply(const Action& action) = 0;
+    /// Whether `apply` would first let a node start.
+    [[nodiscard]] virtual bool starts_node_before(const Action& action) = 0;
     /// Takes one step without advancing time. It runs an event that is due now, or else delivers
     /// the oldest message in flight. Returns nullptr if there is neither.
-    virtual const Event* settle_step() = 0;
+    virtual const Event* deliver_next() = 0;
     /// Runs the cluster until the time `until`, but for at most `max_steps` steps. The run ends
     /// early if `stop` holds or if `watch` returns true after an event. `stop` is also tested
     /// before the first step. If the run does not end early, the clock advances to `until`. Returns
@@ -90,6 +93,8 @@ class Cluster {
     virtual void seek(std::int64_t step) = 0;
     /// The last step of the recorded run. It exceeds `steps()` after seeking backwards.
     [[nodiscard]] virtual std::int64_t last_step() const = 0;
+    /// How often `seek` has moved backwards.
+    [[nodiscard]] virtual std::int64_t rewinds() const = 0;
     [[nodiscard]] virtual std::vector<JournalEntry> journal() const = 0;
     /// Replays a run from its journal on a fresh cluster, up to step `last` and time `end`.
     virtual void replay(

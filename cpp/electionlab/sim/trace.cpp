@@ -227,6 +227,10 @@ std::string Trace::text_of(const TraceRow& row) const {
 std::string Trace::line(const TraceRow& row) const {
     char stamp[64];
     std::snprintf(stamp, sizeof stamp, "%11.3f ms  ", row.at.to_ms());
+    return stamp + sentence(row);
+}
+
+std::string Trace::sentence(const TraceRow& row) const {
     const std::string who = row.node == no_node ? "cluster" : "node " + labels_.text(row.node);
     const auto describe_message = [&] {
         std::string out =
@@ -298,7 +302,7 @@ std::string Trace::line(const TraceRow& row) const {
             what = "  " + who + " begins to act as leader";
             break;
     }
-    return stamp + what;
+    return what;
 }
 
 Value::Dict Trace::entry(const TraceRow& row) const {

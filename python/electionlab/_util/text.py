@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import html
 import math
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Sized
+from typing import cast
 
 
 def listed(items: Iterable[object], conjunction: str = "and") -> str:
@@ -57,6 +59,31 @@ def aligned(rows: Iterable[Iterable[object]]) -> str:
     cells = [[str(cell) for cell in row] for row in rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in cells)
+
+
+class PrintsAsTable:
+    """Makes a collection print as a table, both in a terminal and in a notebook."""
+
+    _MAX_ROWS = 60
+
+    def _table(self) -> list[list[str]]:
+        """Returns the header, and a row for each of the first ``_MAX_ROWS`` items."""
+        raise NotImplementedError
+
+    def _rows_left_out(self) -> str:
+        more = len(cast("Sized", self)) - self._MAX_ROWS
+        return f"... and {more:,} more" if more > 0 else ""
+
+    def __repr__(self) -> str:
+        return f"{aligned(self._table())}\n{self._rows_left_out()}".rstrip()
+
+    def _repr_html_(self) -> str:
+        def line(tag: str, cells: list[str]) -> str:
+            return f"<tr>{''.join(f'<{tag}>{html.escape(c)}</{tag}>' for c in cells)}</tr>"
+
+        header, *rows = self._table()
+        body = "".join(line("td", row) for row in rows)
+        return f"<table>{line('th', header)}{body}</table>{self._rows_left_out()}"
 
 
 def wrapped(

@@ -41,7 +41,7 @@ class CheckedState(NamedTuple):
             services last. Use `node` to find one by its label. With `Timing`, clock readings are
             relative to now, so 5.0 means in 5 ms on that clock. A reading older than
             `Timing.horizon_ms` appears as ``-horizon_ms``.
-        messages: One dict per message in flight: from, to, kind and fields.
+        messages: One dict per message in flight: sender, receiver, kind and fields.
         partition: The current partition, such as ``"1 2 | 3"``, or an empty string.
     """
 
@@ -74,8 +74,11 @@ def state_of(cluster: Cluster) -> CheckedState:
         CheckedNode({name: node[name] for name in kept}, timers=sorted(node["timers_due_ms"]))
         for node in every
     ]
+    if cluster._own_epoch(0) is None:  # The protocol has ballots.
+        for node in nodes:
+            node["ballot"] = cluster._own_epoch(node["epoch"])
     messages = [
-        {"from": p.peer, "to": p.node, "kind": p.message_kind, "fields": p.fields}
+        {"sender": p.sender, "receiver": p.receiver, "kind": p.message_kind, "fields": p.fields}
         for p in cluster.pending
         if p.kind == "message"
     ]
@@ -464,8 +467,8 @@ def _find_in_flight(
         pending
         for pending in cluster.pending
         if pending.kind == "message"
-        and pending.node == message["to"]
-        and pending.peer == message["from"]
+        and pending.receiver == message["receiver"]
+        and pending.sender == message["sender"]
         and pending.message_kind == message["kind"]
     ]
     for pending in found:

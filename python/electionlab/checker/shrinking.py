@@ -122,8 +122,8 @@ def steps_of(cluster: Cluster) -> list[Step]:
         step: Step | None = None
         if kind == "deliver":
             message = {
-                "from": row["peer"],
-                "to": node,
+                "sender": row["peer"],
+                "receiver": node,
                 "kind": row["message_kind"],
                 "fields": trace._message(number) or {},
             }

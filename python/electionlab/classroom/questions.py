@@ -132,7 +132,7 @@ class _TimeoutCauses:
             return
         timers = self._timers[event.node]
         if event.kind == "timer":
-            name = event.timer if event.peer is None else f"{event.timer} about {event.peer}"
+            name = event.timer if event.about is None else f"{event.timer} about {event.about}"
             self._event_that_set_timer[event.step] = timers.get(name, (0, 0))[1]
         for name, due_ms in self._cluster.node(event.node).timers_due_ms.items():
             if name not in timers or timers[name][0] != due_ms:
@@ -266,7 +266,7 @@ def run_election(
     causes = _TimeoutCauses(cluster)
     stop_watching = cluster.observe(causes)
     if detectors:
-        cluster.settle()
+        cluster.deliver_all()
     first_step = cluster.event_count + 1
     for node in down:
         cluster.crash(node)
@@ -369,7 +369,7 @@ def who_can_win(
     raft = PROTOCOLS["raft"](list(by_node), logs=list(by_node.values()), **options)
     down = _distinct_members("crashed", crashed, raft.labels)
     start = Cluster(raft, seed=1)
-    start.settle()
+    start.deliver_all()
     for node in down:
         start.crash(node)
     live = [node for node in by_node if node not in down]
@@ -380,7 +380,7 @@ def who_can_win(
         for _ in range(2):
             if "election" in cluster.node(candidate).timers_due_ms and cluster.leader != candidate:
                 cluster.fire(candidate, "election")
-                cluster.settle()
+                cluster.deliver_all()
         votes[candidate] = [node for node in live if cluster.node(node).voted_for == candidate]
         if cluster.leader == candidate:
             winners.append(candidate)

@@ -98,7 +98,7 @@ def bully() -> Story:
             rows.find("timer", node=2, timer="leader")["step"],
         ),
         (
-            "Node 4 is higher than node 2, so it answers OK: leave it to me.",
+            "Node 4 is higher than node 2, so it answers Ok: leave it to me.",
             rows.find("send", node=4, message_kind="Ok")["step"],
         ),
         (

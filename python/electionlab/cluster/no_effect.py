@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from electionlab import _core
+from electionlab import _core, actions
 from electionlab.protocols.catalog import Protocol
 
 if TYPE_CHECKING:
@@ -39,11 +39,11 @@ def why_no_effect(cluster: Any, action: Mapping[str, Any], event: Event) -> str:
             return "no node leads now; call run_until_leader() first"
         if kind in ("restart", "resume"):
             return f"no node is {'down' if kind == 'restart' else 'paused'}"
-        return "no such node is running; nodes start with the first events, so call settle() first"
+        return "no such node is running"
     if kind in ("crash", "restart", "pause", "resume", "command"):
         role = cluster.view(event.node)[0]
         if role == "down" and event.node in not_started(cluster):
-            return f"node {event.node} has not started yet; call settle() or run_for() first"
+            return f"node {event.node} has not started yet; start() starts it now"
         state = {
             "down": "is down; restart() brings it back",
             "paused": "is paused; resume() lets it go on",
@@ -58,6 +58,37 @@ def why_no_effect(cluster: Any, action: Mapping[str, Any], event: Event) -> str:
     if kind == "send":
         return "a node cannot send to itself"
     return "these settings already apply"
+
+
+def why_step_fails(cluster: Any, action: Mapping[str, Any], event: Event) -> str | None:
+    """Says why a step by hand has not reached its node, or may be undone. Otherwise None."""
+    kind = action["action"]
+    if kind in ("deliver", "fire", "tick") and event.kind in ("drop", "wait"):
+        cure = (
+            "to lose it on purpose, use drop()"
+            if event.kind == "drop"
+            else "resume() lets the node go on"
+            if event.role == "paused"
+            else "the node needs time, which run_for() lets pass"
+        )
+        return f"{event._sentence}; {cure}"
+    if kind not in ("start_election", "fire") or event.kind != "timer":
+        return None
+    if not isinstance(cluster.protocol, Protocol):
+        return None  # Trying a message would run the user's handlers a second time.
+    for stale in cluster._pending_events():
+        if stale.kind != "message" or stale.receiver != event.node:
+            continue
+        if (role := cluster.view(stale.sender)[0]) not in ("down", "paused"):
+            continue
+        after = cluster._peek_trace(dict(actions.deliver(stale))).entry(-1)
+        if after.get("leader") == stale.sender != event.leader:
+            return (
+                f"node {stale.sender} is {role}, but its {stale.message_kind} is still in flight, "
+                f"and would make node {event.node} follow it again. To let such messages arrive, "
+                f"call deliver_all() before {kind}()"
+            )
+    return None
 
 
 def _why_no_link_changed(action: Mapping[str, Any]) -> str:

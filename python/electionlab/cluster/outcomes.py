@@ -14,7 +14,7 @@ from electionlab._core import Event
 from electionlab._util.attributes import no_attribute
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.text import aligned, counted
+from electionlab._util.text import PrintsAsTable, aligned, counted
 from electionlab._util.validation import Named, meant, no_such, warn_direct_caller
 from electionlab.cluster.no_effect import not_started
 from electionlab.model.node_state import EPOCH_WORDS, state_fields
@@ -37,15 +37,16 @@ def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str]
     return no_attribute(type(owner).__name__, name, (*dir(owner), epoch_word, *more))
 
 
-def _repr_with_epoch_text(owner: Any) -> str:
-    shown = {f.name: repr(getattr(owner, f.name)) for f in dataclasses.fields(owner) if f.repr}
-    shown["epoch"] = owner.epoch_text or shown["epoch"]
-    return f"{type(owner).__name__}({', '.join(map('='.join, shown.items()))})"
+def _repr_with_ballot(owner: Any) -> str:
+    shown = [(f.name, getattr(owner, f.name)) for f in dataclasses.fields(owner) if f.repr]
+    if isinstance(owner._own_epoch, str) and owner.epoch_word != "epoch":
+        shown[shown.index(("epoch", owner.epoch))] = (owner.epoch_word, owner._own_epoch)
+    return f"{type(owner).__name__}({', '.join(f'{name}={value!r}' for name, value in shown)})"
 
 
-def _event_attribute(event: Event, name: str) -> int:
+def _event_attribute(event: Event, name: str) -> Any:
     if name == event._epoch_word:
-        return event.epoch
+        return event._own_epoch
     raise _no_attribute(event, name, event._epoch_word)
 
 
@@ -64,19 +65,18 @@ class Leader:
     Attributes:
         node: The leader's label.
         epoch: Its epoch, or 0 if the protocol has no epochs. The protocol's own word works too,
-            such as ``leader.term`` for Raft and ``leader.ballot`` for Paxos.
+            such as ``leader.term`` for Raft. Paxos's ``leader.ballot`` is a `Ballot`.
         at_ms: When the leader was observed, in ms since the start.
         epoch_word: The protocol's word for an epoch.
-        epoch_text: The epoch as all texts show it. Paxos's epoch 2001 is "2.1": round 2 of node 1.
     """
 
     node: Label
     epoch: int
     at_ms: float
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
-    epoch_text: str = dataclasses.field(default_factory=str, repr=False)
+    _own_epoch: Any = dataclasses.field(default=None, repr=False)
 
-    __repr__ = _repr_with_epoch_text
+    __repr__ = _repr_with_ballot
 
     def __eq__(self, other: object) -> bool:
         return self.node == (other.node if isinstance(other, (Leader, Node)) else other)
@@ -87,9 +87,9 @@ class Leader:
     def _node_label(self) -> Label:
         return self.node
 
-    def __getattr__(self, name: str) -> int:
+    def __getattr__(self, name: str) -> Any:
         if name == self.epoch_word:
-            return self.epoch
+            return self._own_epoch
         raise _no_attribute(self, name, self.epoch_word)
 
 
@@ -156,7 +156,7 @@ class LogEntry:
 
     Attributes:
         index: Its position, counting from 1.
-        term: Its term, ballot, view or epoch.
+        term: Its term or view, or the ``epoch`` that stands for its ballot.
         value: The number or text that a client proposed. None if the entry is a no-op, a
             configuration or a hole.
         label: Its content for display, such as ``7``, ``'x=1'`` (with the quotes) or ``no-op``.
@@ -205,6 +205,7 @@ class Node:
         role: follower, candidate, leader, down, paused or service. A node is down until it starts.
         leader: The leader that it follows, or None if there is none.
         epoch: Its epoch. The protocol's own word works too, such as ``node.term`` for Raft.
+            Paxos's ``node.ballot`` is a `Ballot`, or None before the first one.
         clock_ms: What its wall clock shows.
         disk: Its persistent state, by field.
         durable: The persistent state that it would be left with if it crashed now.
@@ -213,7 +214,6 @@ class Node:
         log: Its replicated log, or None if the protocol has none.
         options: The options that were set for this node. They override ``cluster.options``.
         epoch_word: The protocol's word for an epoch.
-        epoch_text: The epoch as all texts show it. Paxos's epoch 2001 is "2.1": round 2 of node 1.
     """
 
     node: Label
@@ -230,9 +230,9 @@ class Node:
     log: list[LogEntry] | None = dataclasses.field(default_factory=lambda: None, repr=False)
     options: dict[str, Any] = dataclasses.field(default_factory=dict, repr=False)
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
-    epoch_text: str = dataclasses.field(default_factory=str, repr=False)
+    _own_epoch: Any = dataclasses.field(default=None, repr=False)
 
-    __repr__ = _repr_with_epoch_text
+    __repr__ = _repr_with_ballot
 
     def _node_label(self) -> Label:
         return self.node
@@ -244,7 +244,10 @@ class Node:
         role, leader, epoch = cluster.view(label)
         vars(node).update(node=label, kind=cluster.actor_kind(label), role=role, leader=leader)
         vars(node).update(
-            epoch=epoch, epoch_word=catalog.epoch_word(cluster.protocol), _cluster=cluster
+            epoch=epoch,
+            _own_epoch=cluster._own_epoch(epoch),
+            epoch_word=catalog.epoch_word(cluster.protocol),
+            _cluster=cluster,
         )
         cluster._complete_before_change(node)
         return node
@@ -265,6 +268,7 @@ class Node:
 
     def __getitem__(self, field: str) -> Any:
         fields = self._fields()
+        fields.setdefault(self.epoch_word, self._own_epoch)
         if field not in fields and field in vars(self):
             return vars(self)[field]  # as for a node in the checker, which is a dict
         if field not in fields:
@@ -273,7 +277,7 @@ class Node:
 
     def __getattr__(self, name: str) -> Any:
         if name == self.epoch_word:
-            return self.epoch
+            return self._own_epoch
         if name in self.__dataclass_fields__ and name in self._complete():
             return vars(self)[name]
         # Copying and unpickling look up attributes on an object that has no state yet.
@@ -309,7 +313,7 @@ def _node_rows(cluster: Cluster, nodes: list[Node]) -> list[dict[str, str]]:
         row = {"node": str(node.node), "role": role, "leader": _cell(node.leader)}
         shown = cluster._shown(node.node)
         if has_epochs:
-            row[node.epoch_word] = "-" if node.role == "down" else shown["epoch_text"]
+            row[node.epoch_word] = "-" if node.role == "down" else _cell(node._own_epoch)
         for value in shown["values"]:
             name = value["name"]
             row[f"{name} state" if name in row else name] = value["text"]
@@ -317,14 +321,12 @@ def _node_rows(cluster: Cluster, nodes: list[Node]) -> list[dict[str, str]]:
     return rows
 
 
-class Nodes(Mapping[Any, Node]):
+class Nodes(PrintsAsTable, Mapping[Any, Node]):
     """The states of a cluster's nodes at one moment, by label. It prints as a table.
 
     As with a dict, a loop gives the labels, and ``values()`` gives each `Node`. The members come
     first, and then the services. The table includes the protocol's `Cluster.shown_values`.
     """
-
-    _MAX_ROWS = 60
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster: Cluster | None = cluster
@@ -377,26 +379,10 @@ class Nodes(Mapping[Any, Node]):
     def __len__(self) -> int:
         return len(self._all())
 
-    def _table(self) -> tuple[list[list[str]], str]:
-        """Returns the rows of the table, with the header first, and a note on rows left out."""
+    def _table(self) -> list[list[str]]:
         self._complete()
         names = list(dict.fromkeys(name for row in self._rows for name in row))
-        rows = [[row.get(name, "-") for name in names] for row in self._rows]
-        more = len(self) - len(rows)
-        return [names, *rows], f"... and {more:,} more" if more else ""
-
-    def __repr__(self) -> str:
-        rows, note = self._table()
-        return f"{aligned(rows)}\n{note}".rstrip()
-
-    def _repr_html_(self) -> str:
-        rows, note = self._table()
-
-        def line(tag: str, cells: list[str]) -> str:
-            return f"<tr>{''.join(f'<{tag}>{html.escape(c)}</{tag}>' for c in cells)}</tr>"
-
-        body = "".join(line("td", row) for row in rows[1:])
-        return f"<table>{line('th', rows[0])}{body}</table>{note}"
+        return [names, *([row.get(name, "-") for name in names] for row in self._rows)]
 
 
 @explained

@@ -19,14 +19,14 @@ _MESSAGES_WANTED = 20
 @exercise("""
     1.1: the name of your function, on_election
 
-    Write Bully's answer to an ELECTION message. Your function receives the `node` that got the
+    Write Bully's answer to an Election message. Your function receives the `node` that got the
     message and the number of the `sender`. It can read `node.number` and `node.electing`, and it
     can call `node.send_ok(sender)`, `node.start_election()` and `node.become_leader()`. The highest
     live node must become the only leader, and a node may hold only one election at a time.
 
-    - a sender that gets no OK becomes the leader. If it gets one, who goes on with the election?
-    - a node that replies OK takes over the search for a leader, so it needs an election of its own.
-    - always send OK. Then start an election, unless node.electing is true.
+    - a sender that gets no Ok becomes the leader. If it gets one, who goes on with the election?
+    - a node that replies Ok takes over the search for a leader, so it needs an election of its own.
+    - always send Ok. Then start an election, unless node.electing is true.
 """)
 @takes(forms.function("node, sender", forms.anything))
 def _judge_answer(answer: Callable[..., Any]) -> Judgement:
@@ -40,8 +40,8 @@ def _judge_answer(answer: Callable[..., Any]) -> Judgement:
     messages are sent in total before everyone follows the new leader?
 
     - there are m = 5 nodes above node 3, including the crashed one.
-    - add up m(m+1)/2 ELECTION messages, m(m-1)/2 OK messages and the COORDINATOR messages.
-    - node 7 sends COORDINATOR to each of the six nodes below it.
+    - add up m(m+1)/2 Election messages, m(m-1)/2 Ok messages and the Coordinator messages.
+    - node 7 sends Coordinator to each of the six nodes below it.
 """)
 @takes(forms.whole())
 def _judge_messages(answer: int) -> Judgement:
@@ -62,7 +62,7 @@ def _run_election(protocol: Protocol) -> Cluster:
 @exercise("""
     1.3: a list of the numbers 1 to 7 in some order
 
-    Arrange seven nodes in a ring so that Chang–Roberts sends exactly 20 ELECTION messages.
+    Arrange seven nodes in a ring so that Chang–Roberts sends exactly 20 Election messages.
 
     - each number travels until it reaches a higher node, so the 7 makes all seven hops.
     - ascending order takes 13 messages and descending order takes 28. Start with one of them and

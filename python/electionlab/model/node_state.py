@@ -30,7 +30,7 @@ class CheckedNode(dict[str, Any]):
     It is a dict with the keys node, role, leader, epoch, disk, durable, memory, log and timers
     (those that are running). As with the nodes of a cluster, you can also write ``node.role``,
     ``node.term``, or ``node.voted_for`` for a field of the disk or the memory. A crashed node's
-    memory is empty, or None in a Python protocol.
+    memory is empty, or None in a Python protocol. A protocol with ballots has the key ballot too.
     """
 
     __slots__ = ()
@@ -47,7 +47,7 @@ class CheckedNode(dict[str, Any]):
 
     def __getattr__(self, name: str) -> Any:
         try:
-            return self["epoch" if name in EPOCH_WORDS else name]
+            return self.get("ballot", self["epoch"]) if name in EPOCH_WORDS else self[name]
         except KeyError as error:
             raise AttributeError(error.args[0]) from None
 

@@ -56,8 +56,8 @@ def _paxos_without_backoff(*proposers: int) -> Paxos:
 
 
 def one_election_at_a_time(state: CheckedState) -> bool:
-    """No node has two ELECTION messages in flight to the same receiver."""
-    asked = [(m["from"], m["to"]) for m in state.messages if m["kind"] == "Election"]
+    """No node has two Election messages in flight to the same receiver."""
+    asked = [(m["sender"], m["receiver"]) for m in state.messages if m["kind"] == "Election"]
     return len(set(asked)) == len(asked)
 
 
@@ -70,7 +70,7 @@ def an_election_ends_for_all(state: CheckedState) -> bool:
 def a_list_goes_round_once(state: CheckedState) -> bool:
     """In every Election message, the sender is the last node on the `visited` list."""
     lists = [m for m in state.messages if m["kind"] == "Election"]
-    return all(m["fields"]["visited"][-1] == m["from"] for m in lists)
+    return all(m["fields"]["visited"][-1] == m["sender"] for m in lists)
 
 
 def the_living_agree_on_a_live_leader(state: CheckedState) -> bool:
@@ -82,7 +82,7 @@ def the_living_agree_on_a_live_leader(state: CheckedState) -> bool:
 
 def a_value_is_chosen(state: CheckedState) -> bool:
     """At least one node has learned the chosen value."""
-    return any(node["disk"]["chosen"]["ballot"]["round"] > 0 for node in state.nodes)
+    return any(node["disk"]["chosen"] for node in state.nodes)
 
 
 # --- the exhibits ---------------------------------------------------------------------------------
@@ -157,8 +157,8 @@ _BULLY_EXHIBITS = (
         """
         bully-asks-lower (textbook): A Bully node that asks the lower nodes becomes a second leader
 
-        Some notes explain Bully with nodes A(1), B(2) and C(3) like this: B sends ELECTION to A, A
-        answers because B is higher, and so B leads. That is backwards. ELECTION goes to the higher
+        Some notes explain Bully with nodes A(1), B(2) and C(3) like this: B sends Election to A, A
+        answers because B is higher, and so B leads. That is backwards. Election goes to the higher
         nodes, and an answer means that the sender has lost. A node that asks only the lower nodes
         never asks the current leader. Here node 2 restarts, gets an answer from node 1, and leads
         alongside node 3, although no message is late or lost.
@@ -178,11 +178,11 @@ _BULLY_EXHIBITS = (
     ),
     exhibit(
         """
-        bully-without-dedupe (B): Every ELECTION message starts yet another election
+        bully-without-dedupe (B): Every Election message starts yet another election
 
-        Notes often say that a higher node answers ELECTION with OK and starts its own election.
+        Notes often say that a higher node answers Election with Ok and starts its own election.
         They omit the words "unless it is already holding one". Without that condition, each
-        ELECTION triggers another to every higher node, so there is one message for each ascending
+        Election triggers another to every higher node, so there is one message for each ascending
         chain of nodes. If the highest of n nodes crashes and all others notice at once, they send
         2^n - n - 1 messages instead of n(n - 1)/2. The checker tests the rule that keeps the cost
         down: a node holds one election at a time and asks each higher node once.
@@ -190,7 +190,7 @@ _BULLY_EXHIBITS = (
         Sources: Tanenbaum and van Steen, Distributed Systems, section on election algorithms;
         Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982
 
-        Fix: A node that is already holding an election only answers OK
+        Fix: A node that is already holding an election only answers Ok
         """,
         flag="no_dedupe",
         repaired=_bully(),
@@ -201,10 +201,10 @@ _BULLY_EXHIBITS = (
     ),
     exhibit(
         """
-        bully-no-second-timeout (textbook): A Bully node waits forever for a COORDINATOR message
+        bully-no-second-timeout (textbook): A Bully node waits forever for a Coordinator message
 
-        A node that gets an OK from a higher node leaves the election to that node and waits for
-        COORDINATOR. Some notes give it no timeout for this wait, so it waits forever if the higher
+        A node that gets an Ok from a higher node leaves the election to that node and waits for
+        Coordinator. Some notes give it no timeout for this wait, so it waits forever if the higher
         node crashes. Here nodes 3 and 2 both crash, and node 1 has no timer left to wake it. With a
         second timeout, node 1 starts a new election, gets no answer, and becomes leader.
 
@@ -251,12 +251,12 @@ _RING_EXHIBITS = (
         When the list returns, its initiator knows who leads, and some notes stop there. But the
         other nodes have only added themselves to the list. They do not know that it has returned or
         who else is on it, so they keep waiting for an election that is over. A second round, with a
-        COORDINATOR message, tells them the result.
+        Coordinator message, tells them the result.
 
         Sources: Tanenbaum and van Steen, Distributed Systems, section on election algorithms;
         Chang and Roberts, CACM 22(5), 1979
 
-        Fix: A COORDINATOR message travels around the ring and announces the winner
+        Fix: A Coordinator message travels around the ring and announces the winner
         """,
         flag="no_coordinator_round",
         breaks=an_election_ends_for_all,

@@ -71,8 +71,8 @@ def no_leader_goes_back_in_rounds(state: CheckedState) -> bool:
     at = {node["node"]: node["memory"] for node in state.nodes}
     return not any(
         message["kind"] == "Notification"
-        and at[message["from"]]["peer"] == "leading"
-        and message["fields"]["round"] > at[message["from"]]["round"]
+        and at[message["sender"]]["peer"] == "leading"
+        and message["fields"]["round"] > at[message["sender"]]["round"]
         for message in state.messages
     )
 

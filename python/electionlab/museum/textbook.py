@@ -36,12 +36,12 @@ class Mistake:
 # Each entry has a mistaken claim, its correction after "=>", and the source after "--". Square
 # brackets list the museum exhibits and documentation pages that demonstrate the mistake.
 _MISTAKES = """
-Bully: B(2) sends ELECTION to A(1), A answers because B is higher, so B leads.
-=> ELECTION goes to higher nodes only, and an answer means that the sender has lost.
+Bully: B(2) sends Election to A(1), A answers because B is higher, so B leads.
+=> Election goes to higher nodes only, and an answer means that the sender has lost.
 -- Garcia-Molina 1982 [bully-asks-lower]
 
 Ring: A's list comes back as (A, B), so A leads.
-=> The highest node on the list leads, and a COORDINATOR message tells the others.
+=> The highest node on the list leads, and a Coordinator message tells the others.
 -- Tanenbaum and van Steen; Chang and Roberts 1979 [ring-first-on-list-leads, ring-no-second-round]
 
 Ring: B sends the list to C, which is dead, and then A has it.
@@ -53,7 +53,7 @@ Bully: a higher node answers, and starts an election of its own.
 -- Tanenbaum and van Steen [bully-without-dedupe]
 
 Bully: a node needs only one timeout, for the answer.
-=> It needs two. A node that got an OK but no COORDINATOR starts a new election.
+=> It needs two. A node that got an Ok but no Coordinator starts a new election.
 -- Garcia-Molina 1982 [bully-no-second-timeout]
 
 Bully elects one leader.

@@ -96,7 +96,7 @@ def plot_logs(
         end = _total_width({i: column for i, column in columns.items() if abs(i) <= len(log)})
         counts = "\n".join(_counts(log))
         style.write(ax, end + 5, 0, counts, transform=place, va="center", color=_NOTE_COLOUR)
-        role = f"{node.role} in {word} {node.epoch_text}"
+        role = f"{node.role} in {word} {cluster._epoch_text(node.epoch)}"
         role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
         left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
         style.write(

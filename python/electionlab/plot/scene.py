@@ -93,7 +93,7 @@ def scene_of(cluster: Cluster) -> Scene:
             )
             kind = str(e.message_kind)
             label = MessageLabel(*cluster._message_label(kind, e.fields, e.node))
-            messages.append(MessageState(kind, label, ids[e.peer], ids[e.node], progress))
+            messages.append(MessageState(kind, label, ids[e.sender], ids[e.receiver], progress))
     pairs = itertools.permutations(labels, 2) if len(labels) <= _MAX_CUT_NODES else ()
     count = counted(members, "node")
     quorum = _quorum_text(cluster, list(nodes.values()))

@@ -203,9 +203,9 @@ class Bully(Protocol):
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed
+        answer_timeout_ms: How long a node waits for an Ok after sending Election. Must exceed
             two one-way delays. Default 50.
-        coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it
+        coordinator_timeout_ms: How long a node waits for Coordinator after an Ok before it
             starts a new election. Must exceed answer_timeout_ms plus two one-way delays. If not
             given, it is at least three times answer_timeout_ms. Default 150.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
@@ -217,12 +217,12 @@ class Bully(Protocol):
             must exceed two one-way delays. Default 1.
 
     Needs: bounded delay, crash faults only, no pauses, no partitions.
-    Cost: m(m+1)/2 ELECTION + m(m-1)/2 OK + n-2 COORDINATOR, m = nodes above the detector.
+    Cost: m(m+1)/2 Election + m(m-1)/2 Ok + n-2 Coordinator, m = nodes above the detector.
     Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
 
     Other Parameters:
         announce_at_once: The shortcut of many courses: if the second highest node notices that
-            the highest is silent, it announces itself without sending ELECTION. A wrong
+            the highest is silent, it announces itself without sending Election. A wrong
             suspicion then creates two leaders. Default False.
         mutations: Names of the bugs to inject; see docs/validation/museum.md. Of
             'asks_lower_nodes', 'no_second_timeout', 'no_dedupe'. Default ().
@@ -371,7 +371,7 @@ class ChangRoberts(Protocol):
             runs. Default False.
 
     Needs: no message is lost, no node crashes; any delay, in any order.
-    Cost: if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; n ELECTED.
+    Cost: if all nodes start: 2n-1 to n(n+1)/2 Election, n H_n on average over all orders; n Elected.
     Weaknesses: nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no epoch.
 
     Raises:
@@ -1494,7 +1494,7 @@ class Swim(Protocol):
             that have one entry per node.
         period_ms: The protocol period, in which each node probes one other node. Should exceed
             ping_timeout_ms plus four one-way delays. Default 200.
-        ping_timeout_ms: How long a node waits for an ACK before it asks proxies. Should exceed
+        ping_timeout_ms: How long a node waits for an Ack before it asks proxies. Should exceed
             two one-way delays. Default 50.
         proxies: How many proxies are asked to ping a silent node (k); may be 0. Default 3.
         suspicion_timeout_ms: How long a suspect has to refute the suspicion before it is
@@ -1546,7 +1546,7 @@ class Omega(Protocol):
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        heartbeat_interval_ms: Time between a leader's ALIVE messages (eta); above 0. Default
+        heartbeat_interval_ms: Time between a leader's Alive messages (eta); above 0. Default
             50.
         timeout_ms: The initial timeout for a peer. Should exceed the heartbeat interval,
             ideally by more than the variation in delay. Default 150.
@@ -1554,7 +1554,7 @@ class Omega(Protocol):
             10.
 
     Needs: one live node whose messages become timely, fair lossy links, durable counts.
-    Cost: n-1 ALIVE per interval once stable, all from the leader.
+    Cost: n-1 Alive per interval once stable, all from the leader.
     Weaknesses: two leaders in a partition and while it settles; no epoch.
 
     Raises:

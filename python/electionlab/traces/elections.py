@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Iterator
 from typing import TYPE_CHECKING, Any
 
 from electionlab import _core
+from electionlab._util.ballot import Ballot
 from electionlab._util.labels import Label
 from electionlab.traces import timeline, votes
 
@@ -229,13 +230,13 @@ def _epochs(run: _Run, cast: list[votes.Vote]) -> list[Election]:
                     tally.refusers.add(row.node)
     for row in run.notes:
         if row.note == "accepts_proposal":
-            ballot = {"round": row.fields["ballot"], "node": row.node}
-            asked = run.cause(row.step).fields.get("proposal")
-            if asked and asked["ballot"]["round"] == ballot["round"]:
-                ballot = asked["ballot"]
+            ballot = Ballot(row.fields["round"], row.node)
+            proposal = run.cause(row.step).fields.get("proposal")
+            if proposal and (asked := votes.ballot_in(trace, proposal)).round == ballot.round:
+                ballot = asked
             election = election_of(votes.epoch_of(trace, ballot), row.time_ms)
             # An acceptance counts whether or not anybody hears of it.
-            tally = election.tally(ballot["node"], "acceptance", row.step)
+            tally = election.tally(ballot.node, "acceptance", row.step)
             tally.voters.setdefault(row.node, row.step)
             tally.value = row.fields["value"]
     return list(found.values())

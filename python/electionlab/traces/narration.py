@@ -60,6 +60,10 @@ def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
 
 def narrate_event(trace: Trace, rows: Iterable[int]) -> Iterator[str]:
     """Yields the lines for the trace rows of one event."""
+    rows = list(rows)
+    # The next line says the same, and names the message instead of its number.
+    if len(rows) > 1 and trace[rows[0]].action in ("deliver", "drop"):
+        del rows[0]
     for line in _merge_sends(trace, rows):
         # An indented line describes an effect of the event above it and has the same timestamp.
         # So replace the repeated timestamp with spaces.

@@ -147,7 +147,9 @@ class _Rows:
     def _epoch_text(self, entry: Mapping[str, Any]) -> str:
         epoch = entry.get("epoch", 0)
         if epoch not in self._epoch_texts:
-            self._epoch_texts[epoch] = _core.epoch_text(self._protocol, epoch, list(self._names))
+            self._epoch_texts[epoch] = str(
+                _core.own_epoch(self._protocol, epoch, list(self._names)) or 0
+            )
         return self._epoch_texts[epoch]
 
     def _describe_row(self, row: int) -> str:

@@ -14,6 +14,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.ballot import Ballot
 from electionlab._util.validation import no_such
 from electionlab.traces import timeline
 from electionlab.traces import votes as voting
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 #: Stands for the type of a column that holds labels of nodes.
 NODE = "node"
-_NULLABLE_DTYPES = {bool: "boolean", int: "Int64", float: "float64", str: "str"}
+_NULLABLE_DTYPES = {bool: "boolean", int: "Int64", float: "float64", str: "str", Ballot: "str"}
 
 
 def table(trace: Trace, rows: Sequence[Sequence[Any]], types: Mapping[str, str]) -> pd.DataFrame:
@@ -70,16 +71,26 @@ def _fit_one_type(values: Iterable[Any]) -> bool:
 def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:
     """Builds a table in which "term", for example, takes the place of "epoch", which goes last.
 
-    A number that packs a round and a node, as Paxos's ballot does, is shown there as text.
+    A number that packs a round and a node, as Paxos's ballot does, is shown there as a `Ballot`.
     """
     import pandas as pd
 
     named = {trace.epoch_word if name == "epoch" else name: each for name, each in columns.items()}
     if "epoch" in columns and trace._has_ballots:
         epochs = pd.Series(columns["epoch"])
-        texts = {epoch: trace.epoch_text(int(epoch)) for epoch in epochs.dropna().unique()}
-        named[trace.epoch_word] = epochs.map(texts).astype("str")
+        ballots = {epoch: trace._own_epoch(int(epoch)) for epoch in epochs.dropna().unique()}
+        own = [ballots.get(epoch) for epoch in epochs]
+        named[trace.epoch_word] = pd.Series(
+            own, dtype=_ballot_type(map(ballots.get, sorted(ballots)))
+        )
     return pd.DataFrame({**named, **columns})
+
+
+def _ballot_type(ascending: Iterable[Any]) -> Any:
+    """Returns an ordered pandas type for these ballots. As text, 10.1 would be below 2.1."""
+    import pandas as pd
+
+    return pd.CategoricalDtype(pd.Index([*filter(None, ascending)], dtype=object), ordered=True)
 
 
 def _node_type(trace: Trace) -> str:
@@ -107,8 +118,8 @@ def rows(trace: Trace) -> pd.DataFrame:
     kinds = c["kind"]
     labels = pd.Series([None, *trace.labels], dtype=_node_type(trace))
 
-    def nodes(name: str) -> pd.Series[Any]:
-        return labels.take(c[name].astype(np.intp)).reset_index(drop=True)
+    def nodes(ids: npt.NDArray[Any]) -> pd.Series[Any]:
+        return labels.take(ids.astype(np.intp)).reset_index(drop=True)
 
     def names(column: npt.NDArray[Any], values: list[str]) -> pd.api.extensions.ExtensionArray:
         codes: list[int] = column.tolist()
@@ -128,17 +139,19 @@ def rows(trace: Trace) -> pd.DataFrame:
         "step": np.array(c["step"]),
         "time_ms": c["time_ns"] / 1e6,
         "kind": names(kinds, row_kinds),
-        "node": nodes("node"),
-        "peer": nodes("peer"),
+        "node": nodes(c["node"]),
+        "peer": nodes(c["peer"]),
         "message": np.array(c["message"]),
         "message_kind": names(c["message_kind"], trace.message_kinds),
+        "sender": nodes(np.where(sends, c["node"], c["peer"]) * (c["message_kind"] >= 0)),
+        "receiver": nodes(np.where(sends, c["peer"], c["node"]) * (c["message_kind"] >= 0)),
         "timer": names(c["timer"], trace._timers),
         # Drop reason 0 means "no reason". Subtracting 1 turns it into -1, which pandas treats as a
         # missing value.
         "reason": names(np.maximum(detail("drop") - 1, -1), _core.drop_reasons[1:]),
         "action": names(detail("action"), _core.action_kinds),
         "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), trace._roles),
-        "leader": nodes("leader"),
+        "leader": nodes(c["leader"]),
         "epoch": np.array(c["epoch"]),
         "sent_ms": np.where(arrives, other, np.nan),
         "due_ms": np.where(sends, other, np.nan),
@@ -167,11 +180,13 @@ def messages(trace: Trace, kind: str | None) -> pd.DataFrame:
     declared = trace._about["messages"].get(kind, ())
     names = list(dict.fromkeys([*declared, *(name for each in fields for name in each)]))
     types = dict(_MESSAGE_COLUMNS)
+    ballots = {(name, v) for each in fields for name, v in each.items() if isinstance(v, Ballot)}
+    ballot_types = dict.fromkeys(dict(ballots), _ballot_type(sorted({v for _, v in ballots})))
     for name in names:
         column = name
         while column in types or (column != name and column in names):
             column = f"field_{column}"
-        types[column] = _type_of(each.get(name) for each in fields)
+        types[column] = ballot_types.get(name) or _type_of(each.get(name) for each in fields)
     labels = trace.labels
     lines = [
         (

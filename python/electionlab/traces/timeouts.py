@@ -115,7 +115,7 @@ def _timer_name(timer: str) -> str:
 def _deadlines(cluster: Cluster, node: Label, timers: Collection[str]) -> dict[_Key, float]:
     """Returns when a node's timers are due, and the countdowns that its protocol shows."""
     due: dict[_Key, float] = {
-        _Key(_timer_name(event.timer), event.timer, event.peer): event.at_ms
+        _Key(_timer_name(event.timer), event.timer, event.about): event.at_ms
         for event in cluster.pending
         if event.timer in timers and event.node == node and event.kind == "timer"
     }

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from electionlab import _core
+from electionlab._util.ballot import Ballot, parse_ballot
 from electionlab._util.labels import Label
 
 if TYPE_CHECKING:
@@ -44,10 +45,17 @@ def period(trace: Trace) -> str:
     return _VOTE_READERS[trace._declared("family")][1]
 
 
-def epoch_of(trace: Trace, ballot: Mapping[str, Any]) -> int:
+def ballot_in(trace: Trace, fields: Mapping[str, Any]) -> Ballot:
+    """Returns the ballot of a message or a proposal. A read-only trace has it as plain text."""
+    if ballot := parse_ballot(fields["ballot"], type(trace.labels[0])):
+        return ballot
+    raise ValueError(f"ballot={fields['ballot']!r}: must be a round and a node, such as '2.1'")
+
+
+def epoch_of(trace: Trace, ballot: Ballot) -> int:
     """Returns the epoch that stands for a ballot of Paxos."""
-    rank = trace.labels.index(ballot["node"]) + 1
-    return int(ballot["round"]) * int(trace._declared("ballot_base")) + rank
+    rank = trace.labels.index(ballot.node) + 1
+    return ballot.round * int(trace._declared("ballot_base")) + rank
 
 
 def own_rows(trace: Trace, *kinds: str, messages: Sequence[str] = ()) -> Iterator[Row]:
@@ -88,8 +96,8 @@ def _paxos_votes(trace: Trace) -> Iterator[Vote]:
                     math.nan, row["epoch"], node, trace.recipe["config"]["initial_leader"], row.step
                 )
         elif row["kind"] == "send":
-            ballot = row.fields["ballot"]
-            yield Vote(at, epoch_of(trace, ballot), node, ballot["node"], row.step)
+            ballot = ballot_in(trace, row.fields)
+            yield Vote(at, epoch_of(trace, ballot), node, ballot.node, row.step)
         elif trace.nodes == 1:
             # A lone node has nobody to send Prepare to.
             yield Vote(at, row["epoch"], node, node, row.step)

@@ -29,7 +29,7 @@ def in_flight(cluster: el.Cluster, kind: str, sender: str, to: str | None = None
         for p in cluster.pending
         if p.kind == "message"
         and p.message_kind == kind
-        and p.peer == int(sender)
+        and p.sender == int(sender)
         and to in (None, str(p.node))
     ]
 

@@ -215,7 +215,7 @@ def test_the_role_of_a_node_reads_no_state_and_no_other_node(protocol, monkeypat
     [
         lambda c: c.step(),
         lambda c: c.run_for(500),
-        lambda c: c.settle(),
+        lambda c: c.deliver_all(),
         lambda c: c.crash(1),
         lambda c: c.propose(7),
         lambda c: c.undo(3),

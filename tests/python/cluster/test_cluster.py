@@ -39,11 +39,11 @@ def test_step_returns_one_event_with_named_fields() -> None:
         assert 1 <= event.node <= 3
         if event.kind == "deliver":
             assert event.message > 0
-            assert 1 <= event.peer <= 3
+            assert 1 <= event.sender <= 3
             assert event.message_kind in cluster.trace.message_kinds
             assert f"message_kind='{event.message_kind}'" in repr(event)
         else:
-            assert (event.message, event.message_kind, event.peer) == (-1, "", None)
+            assert (event.message, event.message_kind, event.sender) == (-1, "", None)
         assert (event.timer != "") == (event.kind == "timer")
         assert (event.reason, event.action) == ("", "")
         assert event.role in ("follower", "candidate", "leader")
@@ -218,7 +218,7 @@ def test_a_message_can_be_delivered_dropped_duplicated_or_delayed(given: str) ->
     event = cluster.deliver(name(second))
     assert (event.kind, event.node, event.message) == ("deliver", second.node, second.message)
     assert cluster.now == now
-    assert cluster.node(second.node)["voted_for"] == second.peer
+    assert cluster.node(second.node)["voted_for"] == second.sender
     assert second.message not in [p.message for p in messages_in_flight(cluster)]
     cluster.delay(name(first), 40)
     moved = next(p for p in cluster.pending if p.message == first.message)

@@ -124,7 +124,7 @@ def test_a_cut_loses_the_messages_in_flight() -> None:
     cluster = settled(el.Raft(3))
     cluster.run(lambda c: len(messages_in_flight(c)) > 0)
     flying = messages_in_flight(cluster)[0]
-    cluster.cut(flying.peer, flying.node)
+    cluster.cut(flying.sender, flying.node)
     cluster.run_for(50)
     [lost] = [r for r in rows(cluster.trace, kind="drop") if r["message"] == flying.message]
     assert lost["reason"] == "cut"
@@ -236,7 +236,7 @@ def test_pending_shows_queued_events_and_why_they_wait() -> None:
     cluster.run_for(70)
     held = [e for e in cluster.pending if e.kind == "waiting"]
     assert len(held) >= 3
-    assert {(e.node, e.peer, e.waits, e.at_ms) for e in held} == {(other, leader, "paused", None)}
+    assert {(e.node, e.sender, e.waits, e.at_ms) for e in held} == {(other, leader, "paused", None)}
     assert {e.message_kind for e in held} == {"Heartbeat"}
     assert "at_ms=None" in repr(held[0])
     assert "waits='paused'" in repr(held[0])

@@ -69,7 +69,7 @@ def test_zero_is_a_label_and_none_means_no_node() -> None:
     for protocol in (el.Raft([0, 1, 2]), el.Raft(3)):
         fresh = el.Cluster(protocol, seed=1)
         event = fresh.step()
-        assert (event.peer, event.leader, fresh.node(1).voted_for, fresh.leader) == (None,) * 4
+        assert (event.sender, event.leader, fresh.node(1).voted_for, fresh.leader) == (None,) * 4
 
 
 @pytest.mark.parametrize("name", RINGS)
@@ -176,8 +176,8 @@ def test_settings_and_actions_take_labels() -> None:
     cluster.run(until=60)
     assert (cluster.node("bob").clock_ms, cluster.node("carol").options) == (65, {"pre_vote": True})
     to_bob = next(e for e in cluster.pending if (e.kind, e.node) == ("message", "bob"))
-    assert (to_bob.peer, to_bob.at_ms - to_bob.sent_ms) == ("dave", 33)
-    assert pickle.loads(pickle.dumps(to_bob)).peer == "dave"
+    assert (to_bob.sender, to_bob.at_ms - to_bob.sent_ms) == ("dave", 33)
+    assert pickle.loads(pickle.dumps(to_bob)).sender == "dave"
     cluster.set_state("alice", voted_for="bob")
     assert cluster.node("alice").voted_for == "bob"
     cluster.set_state("alice", voted_for=None)

@@ -117,7 +117,7 @@ def test_a_proposal_that_waits_for_a_stalled_leader_is_no_request() -> None:
 def test_an_ordinary_write_does_not_count_as_downtime() -> None:
     machine = el.Machine(write_delay_ms=5)
     cluster = el.Cluster(el.MultiPaxos(5), seed=1, initial_leader=1, machine=machine)
-    cluster.settle()
+    cluster.deliver_all()
     for value in range(50):
         cluster.command("leader", "Propose", value=value)
         cluster.run_for(20)

@@ -174,7 +174,7 @@ def test_a_callback_hears_of_elections_by_hand_but_not_of_resuming() -> None:
     while cluster.leader is None:
         cluster.step()
     cluster.restart(3)
-    cluster.settle()
+    cluster.deliver_all()
     assert seen == [2, 3]
 
 

@@ -45,7 +45,7 @@ def test_nodes_prints_as_a_table() -> None:
 def test_the_epoch_has_the_protocols_own_name() -> None:
     raft, paxos = led(), led(el.MultiPaxos(3))
     assert raft.run_until_leader().term == raft.node(2).term == 1
-    assert paxos.run_until_leader().ballot == paxos.node("leader").ballot > 0
+    assert paxos.run_until_leader().ballot == paxos.node("leader").ballot >= "1.1"
     for value in (paxos.run_until_leader(), paxos.node(1)):
         with pytest.raises(AttributeError, match=r"\.ballot"):
             _ = value.term

@@ -27,6 +27,7 @@ def test_a_follower_starts_an_election_at_once_or_the_protocol_says_why_not(name
         with pytest.raises(ValueError, match=r"has no timer|elects only once"):
             cluster.start_election("follower")
         return
+    cluster.deliver_all()
     sent = cluster.metrics["messages"]["sent"]
     node = cluster.start_election("follower").node
     assert cluster.metrics["messages"]["sent"] > sent or cluster.nodes[node].leader != old

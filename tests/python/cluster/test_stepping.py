@@ -52,7 +52,7 @@ def test_an_action_has_the_same_name_everywhere() -> None:
 # --- manual actions are recorded ------------------------------------------------------------------
 
 DONE: dict[str, Callable[[el.Cluster], Any]] = {
-    "settle": lambda c: c.settle(),
+    "deliver_all": lambda c: c.deliver_all(),
     "deliver": lambda c: c.deliver("Heartbeat", "leader", "follower"),
     "drop": lambda c: c.drop("Heartbeat"),
     "delay": lambda c: c.delay("Heartbeat", 40, receiver=[2, 3]),
@@ -133,7 +133,7 @@ def test_a_violation_caused_by_manual_actions_shrinks() -> None:
     cluster.tick(other, 400)
     term = cluster.node(other).epoch
     cluster.send("VoteReply", 6 - old - other, other, term=term, granted=True)
-    cluster.settle()
+    cluster.deliver_all()
     assert cluster.violations
     run = el.checker.shrink(cluster)
     assert len(run) < cluster.event_count
@@ -148,7 +148,7 @@ def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> No
     outcomes = set()
     for seed in range(3):
         cluster = el.Cluster(el.protocols.make_protocol(name, 3), seed=seed, initial_leader=3)
-        cluster.settle()
+        cluster.deliver_all()
         assert cluster.now == 0
         assert not messages_in_flight(cluster)
         outcomes.add(str([(node.role, node.leader) for node in cluster.nodes.values()]))
@@ -176,7 +176,7 @@ def test_settle_gives_up_on_an_endless_exchange() -> None:
     with pytest.raises(
         RuntimeError, match="max_events=500: nodes are still exchanging messages at 0"
     ):
-        cluster.settle(max_events=500)
+        cluster.deliver_all(max_events=500)
     assert cluster.event_count == 500
 
 
@@ -187,7 +187,7 @@ def test_settle_leaves_queued_messages_pending() -> None:
     other = leader % 3 + 1
     cluster.pause(other)
     cluster.run({"message": "Heartbeat"})
-    cluster.settle()
+    cluster.deliver_all()
     assert [p.node for p in cluster.pending if p.kind == "waiting"] == [other]
 
 
@@ -356,9 +356,11 @@ def test_a_mistake_is_refused_and_changes_nothing(
 
 def test_a_timer_that_cannot_expire_says_why() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.start(1, after_ms=100)
     with pytest.raises(ValueError, match="node=1: has not started yet"):
         cluster.fire(1, "election")
-    cluster.settle()
+    cluster.start(1)
+    cluster.deliver_all()
     with pytest.raises(ValueError, match="node='leader': nobody leads"):
         cluster.fire("leader", "heartbeat")
     with pytest.raises(ValueError, match="node='leader': nobody leads"):
@@ -423,11 +425,11 @@ class Counter(el.UserProtocol):
 
 def test_python_protocols_support_manual_stepping() -> None:
     cluster = el.Cluster(Counter(3), seed=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.tick(1, 500)
     cluster.send("Add", 3, 2, by=100)
     cluster.set_state(3, sum=1000)
-    cluster.settle()
+    cluster.deliver_all()
     assert [node.disk["sum"] for node in cluster.nodes.values()] == [0, 110, 1010]
     with pytest.raises(ValueError, match="set_state='total': is not a field of node 1"):
         cluster.set_state(1, total=3)
@@ -437,9 +439,9 @@ def test_python_protocols_support_manual_stepping() -> None:
 def test_the_debugger_session_supports_manual_stepping() -> None:
     session = Session(el.Cluster(el.Raft(3), seed=1))
     for request in (
-        {"do": "settle"},
+        {"do": "deliver_all"},
         {"do": "act", "actions": [{"action": "tick", "node": 1, "for_ms": 300}]},
-        {"do": "settle"},
+        {"do": "deliver_all"},
         {"do": "act", "actions": [{"action": "isolate", "node": "leader"}]},
         {"do": "run_to", "what": {"role": "candidate"}, "within_ms": 1000},
     ):
@@ -452,7 +454,7 @@ def test_the_debugger_session_supports_manual_stepping() -> None:
 
 def test_a_very_long_tick_leaves_no_timer_in_the_past() -> None:
     cluster = el.Cluster(el.Raft(1), seed=1, initial_leader=1, record=False)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.tick(1, 1e8)
     assert [event.at_ms for event in cluster.pending] == [50]
 
@@ -460,10 +462,10 @@ def test_a_very_long_tick_leaves_no_timer_in_the_past() -> None:
 @pytest.mark.parametrize(
     ("protocol", "action"),
     [
-        (el.MultiPaxos, el.actions.send("Accept", 1, 2, ballot={"round": 9, "node": 1}, slot=0)),
+        (el.MultiPaxos, el.actions.send("Accept", 1, 2, ballot="9.1", slot=0)),
         (
             el.MultiPaxos,
-            el.actions.send("AcceptReply", 2, 1, ballot={"round": 1, "node": 1}, slot=10**9),
+            el.actions.send("AcceptReply", 2, 1, ballot="1.1", slot=10**9),
         ),
         (el.Viewstamped, el.actions.set_state(1, committed=-1)),
         (el.Swim, el.actions.set_state(2, order=[1, 3], next=10**9)),

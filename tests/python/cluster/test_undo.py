@@ -70,8 +70,9 @@ class Program:
 
     def act(self) -> None:
         before = self.cluster.event_count
+        starts = sum(pending.kind == "start" for pending in self.cluster.pending)
         event = self.cluster.act(some_action(self.cluster, self.rng))
-        assert event.step == self.cluster.event_count == before + 1
+        assert event.step == self.cluster.event_count in (before + 1, before + starts + 1)
         self.remember(before)
 
     def undo(self) -> None:

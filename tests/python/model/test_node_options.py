@@ -17,7 +17,7 @@ HASTY = {3: {"election_timeout_ms": (30, 45)}}
 
 def test_only_the_named_node_gets_the_options() -> None:
     cluster = el.Cluster(el.Raft(3, election_timeout_ms=200), options=HASTY, seed=1)
-    cluster.settle()
+    cluster.deliver_all()
     first, second, third = (node.timers_due_ms["election"] for node in cluster.nodes.values())
     assert first == second == 200
     assert 30 <= third <= 45
@@ -162,7 +162,7 @@ class Alarm(el.UserProtocol):
 def test_node_options_of_a_python_protocol_are_its_constructor_arguments() -> None:
     cluster = el.Cluster(Alarm(3, wait_ms=20), options={2: {"wait_ms": 30}})
     cluster.set_options(3, wait_ms=40)
-    cluster.settle()
+    cluster.deliver_all()
     assert [node.timers_due_ms["ring"] for node in cluster.nodes.values()] == [20, 30, 40]
     with pytest.raises(ValueError, match="did you mean 'wait_ms'"):
         cluster.set_options(1, wait=1)

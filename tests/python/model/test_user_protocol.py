@@ -132,7 +132,7 @@ def test_seek_fork_and_replay_work_for_a_python_protocol(make: Any, tmp_path: Pa
     states = [whole_state(cluster)]
     rng = random.Random(2)
     for _ in range(120):
-        if rng.random() < 0.15:
+        if rng.random() < 0.15 and cluster.event_count >= 3:  # or the action may start nodes too
             cluster.act(some_action(cluster, rng))
         else:
             cluster.step()
@@ -277,7 +277,7 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
         "suspect about 3",
         "suspect about 4",
     ]
-    watched = {(p.node, p.peer) for p in cluster.pending if p.timer == "suspect"}
+    watched = {(p.node, p.about) for p in cluster.pending if p.timer == "suspect"}
     assert len(watched) == 12
     cluster.crash(1)
     cluster.run_for(70)
@@ -292,9 +292,9 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
     assert "node 3: its suspect timer for node 1 expires" in str(cluster.trace)
 
     event = cluster.fire(2, "suspect", about=4)
-    assert (event.timer, event.peer) == ("suspect", 4)
-    [other] = [p for p in cluster.pending if (p.node, p.peer, p.timer) == (2, 3, "suspect")]
-    assert "timer='suspect', peer=3" in repr(other)
+    assert (event.timer, event.about) == ("suspect", 4)
+    [other] = [p for p in cluster.pending if (p.node, p.about, p.timer) == (2, 3, "suspect")]
+    assert "timer='suspect', about=3" in repr(other)
     assert any("for node 3 expires" in line for line in cluster.peek(other))
     cluster.deliver(other)
     assert cluster.node(2)["suspected"] == [1, 3, 4]

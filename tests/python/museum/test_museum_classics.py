@@ -12,7 +12,7 @@ DELAY_MS = 10.0
 
 
 def elections_sent(nodes: int, *mutations: str) -> int:
-    """ELECTION messages after the highest node crashes and all others notice at once."""
+    """Election messages after the highest node crashes and all others notice at once."""
     bully = el.Bully(
         nodes,
         answer_timeout_ms=1000,

@@ -212,7 +212,7 @@ def test_messages_in_flight_at_the_end_match_the_pending_ones() -> None:
         flying = [f for f in timeline.flights(cluster.trace) if f.fate == "flying"]
         pending = [p for p in cluster.pending if p.kind == "message"]
         drawn = sorted((f.sender, f.receiver, f.sent_ms, f.end_ms) for f in flying)
-        recorded = sorted((p.peer, p.node, p.sent_ms or 0.0, p.at_ms) for p in pending)
+        recorded = sorted((p.sender, p.node, p.sent_ms or 0.0, p.at_ms) for p in pending)
         assert len(drawn) == len(recorded)
         np.testing.assert_allclose(
             np.reshape(drawn, (-1, 4)), np.reshape(recorded, (-1, 4)), rtol=0, atol=1e-6
@@ -436,7 +436,7 @@ def test_a_manually_dropped_message_ends_where_it_was_dropped() -> None:
     ax = plot.plot_space_time(cluster.trace)
     x, y = np.asarray(artists(ax, "lost-by_hand")[0].get_offsets())[0]
     assert x == pytest.approx(cluster.now)
-    assert min(message.node, message.peer) - 1 < y < max(message.node, message.peer) - 1
+    assert min(message.node, message.sender) - 1 < y < max(message.node, message.sender) - 1
 
 
 @pytest.mark.slow
@@ -448,7 +448,7 @@ def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
     ax = plot.plot_space_time(cluster.trace)
     render(ax)
     names = artists(ax, "message-name")
-    assert {text.get_text() for text in names} >= {"ELECTION", "OK"}
+    assert {text.get_text() for text in names} >= {"Election", "Ok"}
     places = [text.get_window_extent() for text in names]
     centres = [((p.x0 + p.x1) / 2, (p.y0 + p.y1) / 2) for p in places]
     gaps = [np.hypot(a[0] - b[0], a[1] - b[1]) for a, b in itertools.combinations(centres, 2)]

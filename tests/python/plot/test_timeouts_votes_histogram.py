@@ -222,7 +222,7 @@ def test_a_value_is_chosen_by_a_quorum_of_acceptances_in_one_ballot() -> None:
         cluster = el.Cluster(el.Paxos(5, **quorums), seed=seed)
         cluster.run(until=120)
         for election in elections(cluster.trace):
-            ballot = {"round": election.epoch // 1000, "node": election.epoch % 1000}
+            ballot = f"{election.epoch // 1000}.{election.epoch % 1000}"
             acceptors = {
                 node
                 for node in cluster.labels

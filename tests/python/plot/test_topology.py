@@ -110,7 +110,7 @@ def test_flood_max_tells_the_neighbours_to_which_it_sends(shape: str) -> None:
     cluster = ran(el.FloodMax([4, 9, 0, 2, 8, 6, 1], topology=shape), 1)
     topology = cluster.protocol.topology
     assert (topology.edges is None) == (shape == "complete")
-    sent = [(e.peer, e.node) for e in cluster.pending if e.kind == "message"]
+    sent = [(e.sender, e.node) for e in cluster.pending if e.kind == "message"]
     assert pairs(sent) == pairs(topology.edges or itertools.combinations(topology.order, 2))
 
 

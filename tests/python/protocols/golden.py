@@ -104,7 +104,9 @@ def run_with_every_fault(name: str) -> el.Cluster:
         cluster.fire(soonest(cluster, "timer"))
     cluster.duplicate(soonest(cluster, "message"))
     cluster.delay(soonest(cluster, "message"), 25.0)
-    cluster.deliver(soonest(cluster, "message"))
+    with warnings.catch_warnings():  # The receiver may be down or busy.
+        warnings.simplefilter("ignore", el.types.UsageWarning)
+        cluster.deliver(soonest(cluster, "message"))
     cluster.drop(soonest(cluster, "message"))
     cluster.run_for(5000)
     return cluster

@@ -129,7 +129,7 @@ def test_a_shuffled_run_and_its_file_know_the_order(ring: Any, tmp_path: Path) -
     cluster.run_for(1)
     topology = cluster.protocol.topology
     assert topology != el.Cluster(protocol, seed=2).protocol.topology
-    used = {frozenset((e.peer, e.node)) for e in cluster.pending if e.kind == "message"}
+    used = {frozenset((e.sender, e.node)) for e in cluster.pending if e.kind == "message"}
     assert used == set(map(frozenset, topology.edges or ()))
     cluster.trace.save(tmp_path / "run.jsonl")
     assert el.Trace.load(tmp_path / "run.jsonl").topology == topology

@@ -70,9 +70,9 @@ def test_raft_counts_votes_against_the_quorum(name: str) -> None:
 def test_bullys_ok_is_no_refusal() -> None:
     cluster = cluster_of("bully")
     cluster.run_for(1)
-    assert cluster.shown_values(1) == {"waits for": "OK"}
+    assert cluster.shown_values(1) == {"waits for": "Ok"}
     cluster.run_until_leader(agreed=True)
-    assert ("OK", "yes") in sent(cluster)
+    assert ("Ok", "yes") in sent(cluster)
 
 
 def test_the_rings_list_names_nodes_by_their_labels() -> None:

@@ -28,7 +28,7 @@ def test_disk_writes_are_batched_with_a_queued_write_but_not_one_in_progress(
     crash_ms: int, kept: int
 ) -> None:
     cluster = el.Cluster(el.RaftLog(3), initial_leader=1, write_mode="pipelined", seed=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.set_disk(1, 10)
     for at_ms in (1, 2, 3, 12):
         cluster.at(at_ms, el.actions.command(1, "Propose", value=at_ms))

@@ -31,7 +31,7 @@ class Group(el.Cluster):
             ready += sorted((p for n in nodes for p in self.in_flight(n)), key=lambda p: p.message)
             if not ready:
                 break
-            self.deliver(ready[0])
+            (self.drop if self.nodes[ready[0].node].role == "down" else self.deliver)(ready[0])
         assert self.violations == []
 
     def lose(self, *receivers: int) -> None:
@@ -83,7 +83,7 @@ class Group(el.Cluster):
 def started(protocol: el.protocols.Protocol) -> Group:
     network = el.Network(one_way_delay_ms=1)
     group = Group(protocol, network=network, write_mode="pipelined", seed=1)
-    group.settle()
+    group.deliver_all()
     return group
 
 

@@ -81,7 +81,7 @@ def test_a_released_lease_is_taken_over_within_the_bound(
         cluster = el.Cluster(protocol, seed=seed, initial_leader=1, network=network, record=False)
         cluster.run(until=1000 + seed)
         messages = [each for each in cluster.pending if each.kind == "message"]
-        if any(1 in (each.peer, each.node) for each in messages):
+        if any(1 in (each.sender, each.node) for each in messages):
             continue  # a renewal is in flight: see the next two tests
         released_ms = cluster.now
         cluster.command(1, command)

@@ -186,7 +186,7 @@ def test_symmetry_and_stale_messages_shrink_the_search() -> None:
 @pytest.mark.parametrize("raft", [el.Raft, el.RaftLog])
 def test_a_node_withholds_its_vote_for_a_read_lease_even_after_a_late_vote_reply(raft: Any) -> None:
     cluster = el.Cluster(raft(3, reads="lease"), seed=1)
-    cluster.settle()
+    cluster.deliver_all()
     for node in (1, 2):
         cluster.fire(node, "election")
     cluster.delay("VoteRequest", 5000, 2, 3)
@@ -209,9 +209,9 @@ def test_a_node_withholds_its_vote_for_a_read_lease_even_after_a_late_vote_reply
 def test_counting_ticks_does_not_make_a_learner_or_a_witness_campaign(raft: Any, part: str) -> None:
     ticks = {"timeout_policy": "quantised", "leader_stickiness": True, "stickiness_by_ticks": True}
     cluster = el.Cluster(raft(3, **ticks, **{part: [3]}), seed=1, initial_leader=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.send("VoteReply", 2, 3, term=2)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.isolate(3)
     cluster.run_for(1000)
     assert (cluster.node(3).role, cluster.node(3).epoch) == ("follower", 2)

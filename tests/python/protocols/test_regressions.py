@@ -33,7 +33,7 @@ def test_check_quorum_deposes_an_isolated_leader_despite_commands(
 def test_transfers_to_a_dead_node_do_not_silence_a_leader() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
     cluster.crash(3)
-    cluster.settle()
+    cluster.deliver_all()
     for _ in range(20):
         cluster.command(1, "Read")
         cluster.command(1, "TransferLeadership", to=3)
@@ -86,7 +86,7 @@ def test_check_quorum_does_not_count_answers_of_earlier_terms() -> None:
 
 def test_the_refusal_of_an_old_heartbeat_confirms_no_read() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.command(1, "Read")
     cluster.delay("RoundHeartbeat", 1000, 1, 2)  # round 1 of term 1
     for node in (3, 1):  # node 1 leads again, in term 3

@@ -180,7 +180,7 @@ def test_kubernetes_with_the_comparisons_timeouts_is_stable_despite_late_message
         # 2 (n-1) for votes less the dead node's, n-1 heartbeats and the answers of the living.
         ("raft", lambda n: 2 * (n - 1) - 1 + (n - 1) + (n - 2)),
         ("multi_paxos", lambda n: 2 * (n - 1) - 1 + (n - 1)),
-        # All survivors notice. A node with k higher nodes sends k ELECTIONs, and all of those nodes
+        # All survivors notice. A node with k higher nodes sends k Elections, and all of those nodes
         # except the dead one answer. The highest survivor informs the n-2 others.
         ("bully", lambda n: sum(range(1, n)) + sum(range(n - 1)) + n - 2),
         ("lease", lambda n: 0),
@@ -465,7 +465,7 @@ def test_costs_agree_with_the_closed_forms(three: Comparison) -> None:
     assert three.orders["le_lann"].factor == pytest.approx(1)
     # Raft sends 4n-6 per attempt. Attempts grow with n, so a few trials cannot fix the order.
     assert "n" in [name for name, _ in three.orders["raft"].close]
-    # Bully: every live node notices; a quadratic number of ELECTIONs.
+    # Bully: every live node notices; a quadratic number of Elections.
     assert three.orders["bully"].name == "n^2"
 
 

@@ -140,9 +140,9 @@ def test_a_chosen_value_ends_a_trial() -> None:
     for trial, ms in enumerate(result["agreed_ms"]):
         cluster = result.cluster(0, trial)
         assert cluster.now == ms > result["elected_ms"][trial]
-        assert all(node.chosen["ballot"]["round"] for node in cluster.nodes.values())
+        assert all(node.chosen for node in cluster.nodes.values())
         cluster.undo()
-        assert not all(node.chosen["ballot"]["round"] for node in cluster.nodes.values())
+        assert not all(node.chosen for node in cluster.nodes.values())
 
 
 def test_a_cluster_that_keeps_changing_its_leader_does_not_settle() -> None:
@@ -264,9 +264,9 @@ def test_a_run_settles_if_a_leader_is_cut_off_and_nobody_can_replace_it(
 def test_a_ballot_that_chooses_a_value_is_no_split_vote(seed: int) -> None:
     cluster = el.Cluster(el.Paxos(3, values=[7, 8, 9]), seed=seed)
     cluster.run_until_settled()
-    tried = {(b["round"], b["node"]) for b in cluster.trace.messages("Prepare")["ballot"]}
+    tried = {(b.round, b.node) for b in cluster.trace.messages("Prepare")["ballot"]}
     chosen = (node.chosen["ballot"] for node in cluster.nodes.values())
-    won = {(b["round"], b["node"]) for b in chosen}
+    won = {(b.round, b.node) for b in chosen}
     assert cluster.metrics["epochs_won"] == len(won)
     assert cluster.metrics["split_votes"] == len(tried - won - {max(tried)})
 

@@ -51,7 +51,7 @@ def test_trace_notes_returns_the_notes_of_an_event() -> None:
     adopts, grants = trace.notes(event)
     assert (adopts.id, adopts.fields, adopts.node_fields) == ("adopts_term", {"term": 1}, ())
     assert (grants.id, grants.node, grants.step) == ("grants_vote", event.node, event.step)
-    assert grants.fields == {"candidate": event.peer, "term": 1}
+    assert grants.fields == {"candidate": event.sender, "term": 1}
     assert grants.node_fields == ("candidate",)
     assert grants.text in str(trace)
     assert trace.notes(event.step) == trace.notes()[-2:] == [adopts, grants]

@@ -166,7 +166,7 @@ def test_a_forgotten_vote_appears_twice() -> None:
         cluster.fire(candidate, "election")
     for candidate in (1, 2):
         ends = (candidate, 3)
-        cluster.deliver(next(e for e in messages_in_flight(cluster) if (e.peer, e.node) == ends))
+        cluster.deliver(next(e for e in messages_in_flight(cluster) if (e.sender, e.node) == ends))
         cluster.crash(3)
         cluster.restart(3)
     votes = cluster.trace.votes().query("voter == 3")
@@ -194,7 +194,7 @@ def test_in_paxos_a_vote_is_a_promise(protocol: Any, nodes: Any, warm: bool) -> 
     for table in (votes, cluster.trace.leaders()):
         texts = [f"{epoch // 1000}.{made.labels[epoch % 1000 - 1]}" for epoch in table["epoch"]]
         assert list(table["ballot"]) == texts
-    assert last == {n.node: (n.epoch, n["promised"]["node"]) for n in cluster.nodes.values()}
+    assert last == {n.node: (n.epoch, n["promised"].node) for n in cluster.nodes.values()}
 
 
 @pytest.mark.parametrize("nodes", NODES)
@@ -273,7 +273,7 @@ def test_a_trace_is_a_sequence_of_rows() -> None:
         trace["kind"]  # type: ignore[call-overload]
 
 
-def test_the_column_of_ballots_has_text_even_before_the_first_ballot() -> None:
+def test_the_column_of_ballots_is_empty_before_the_first_ballot() -> None:
     cluster = el.Cluster(el.MultiPaxos(3), seed=1)
     cluster.run_for(1)
-    assert set(cluster.trace.to_frame()["ballot"]) == {"0"}
+    assert cluster.trace.to_frame()["ballot"].isna().all()

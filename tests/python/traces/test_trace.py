@@ -622,6 +622,8 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
         "peer",
         "message",
         "message_kind",
+        "sender",
+        "receiver",
         "timer",
         "reason",
         "action",

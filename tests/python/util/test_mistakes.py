@@ -120,8 +120,6 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("c.at(100, el.actions.crash(1))", ValueError, "at_ms"),
     # Calls without effect
     ("new.crash('leader')", UsageWarning, "run_until_leader("),
-    ("new.crash('follower')", UsageWarning, "settle("),
-    ("new.command(1, 'Read')", UsageWarning, "settle("),
     ("c.crash(1); c.crash(1)", UsageWarning, "restart("),
     ("c.crash(1, lose_disk=True)", UsageWarning, "restart_after_ms"),
     ("c.restart(1)", UsageWarning, "crash("),
@@ -356,10 +354,10 @@ def test_both_rafts_read_a_log_as_the_terms_of_its_entries(
 ) -> None:
     def wins(node: int) -> bool:
         cluster = el.Cluster(raft(3, logs=logs), seed=1)
-        cluster.settle()
+        cluster.deliver_all()
         assert {each.epoch for each in cluster.nodes.values()} == {2}
         cluster.fire(node, "election")
-        cluster.settle()
+        cluster.deliver_all()
         return cluster.leader == node
 
     assert [node for node in (1, 2, 3) if wins(node)] == winners

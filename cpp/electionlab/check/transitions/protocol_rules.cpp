@@ -16,6 +16,7 @@
 #include "electionlab/check/transitions/protocol_instance.h"
 #include "electionlab/check/transitions/symmetry.h"
 #include "electionlab/core/errors.h"
+#include "electionlab/node/display.h"
 
 namespace electionlab::check {
 namespace {
@@ -171,15 +172,19 @@ class ProtocolRules final : public Rules {
         }
         const View& view = locals_[id].view;
         const AnyProtocol& protocol = instance_.protocol;
-        return Value::Dict{{"node", node.node},
-                           {"role", enum_name(view.role)},
-                           {"leader", view.leader},
-                           {"epoch", view.epoch},
-                           {"disk", protocol.disk_type().to_value(instance_.disk(node))},
-                           {"durable", protocol.disk_type().to_value(instance_.durable(node))},
-                           {"memory", protocol.memory_type().to_value(instance_.memory(node))},
-                           {"log", protocol.log(node.cell.get(), labels())},
-                           {"timers", std::move(timers)}};
+        Value::Dict value{{"node", node.node},
+                          {"role", enum_name(view.role)},
+                          {"leader", view.leader},
+                          {"epoch", view.epoch},
+                          {"disk", protocol.disk_type().to_value(instance_.disk(node))},
+                          {"durable", protocol.disk_type().to_value(instance_.durable(node))},
+                          {"memory", protocol.memory_type().to_value(instance_.memory(node))},
+                          {"log", protocol.log(node.cell.get(), labels())},
+                          {"timers", std::move(timers)}};
+        if (const About& about = description().about; about.ballot_base != 0) {
+            value.emplace_back("ballot", own_epoch(about, view.epoch));
+        }
+        return value;
     }
     Value message_value(MessageId id) const override {
         InFlightMessage m = in_flight_[id];
@@ -283,8 +288,8 @@ class ProtocolRules final : public Rules {
         }
     }
     Value::Dict value_of(const InFlightMessage& m) const {
-        return Value::Dict{{"from", m.from},
-                           {"to", m.to},
+        return Value::Dict{{"sender", m.from},
+                           {"receiver", m.to},
                            {"kind", description().messages[m.kind].name},
                            {"fields", instance_.protocol.message_type().to_value(m.message.get())}};
     }

@@ -35,7 +35,7 @@ About Bully::about() {
         .title = "Bully election",
         .source = "Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982; textbook form",
         .assumptions = "bounded delay, crash faults only, no pauses, no partitions",
-        .cost = "m(m+1)/2 ELECTION + m(m-1)/2 OK + n-2 COORDINATOR, m = nodes above the detector",
+        .cost = "m(m+1)/2 Election + m(m-1)/2 Ok + n-2 Coordinator, m = nodes above the detector",
         .weaknesses = "two leaders in a partition; no epoch to use as a fencing token",
         .workload = true,
         .family = "bully",
@@ -101,7 +101,7 @@ void Bully::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects
             return announce(s, ctx, effects);
         case Timer::coordinator:
             effects.note(
-                "[coordinator_message_times_out] got an OK but no COORDINATOR, so it starts a new "
+                "[coordinator_message_times_out] got an Ok but no Coordinator, so it starts a new "
                 "election");
             return hold_election(s, ctx, s.memory.missed, effects);
         case Timer::heartbeat:
@@ -119,7 +119,7 @@ void Bully::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects
 }
 
 // The shortcut `announce_at_once` needs the node's own timeout. A node that only hears of the crash
-// through an ELECTION still asks the higher nodes, as in the courses' worst case.
+// through an Election still asks the higher nodes, as in the courses' worst case.
 void Bully::on_leader_timeout(State& s, const Context& ctx, Effects& effects) {
     const NodeId leader = s.memory.leader;
     if (ctx.options.announce_at_once && leader == ctx.members && ctx.self + 1 == leader) {

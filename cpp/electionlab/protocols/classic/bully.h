@@ -4,28 +4,28 @@
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
 //              on Computers C-31(1), 1982, in the form of the textbooks (Tanenbaum and van Steen,
 //              Distributed Systems, section 6.5 / 5.4.1).
-// Modelled:    A node sends ELECTION to all higher nodes, and they answer OK. The winner sends
-//              COORDINATOR to all lower nodes. The waits for OK and for COORDINATOR have timeouts.
+// Modelled:    A node sends Election to all higher nodes, and they answer Ok. The winner sends
+//              Coordinator to all lower nodes. The waits for Ok and for Coordinator have timeouts.
 //              A node runs one election at a time. A recovered node takes over if it is the
 //              highest. Followers detect a crash when the leader's heartbeats time out.
 // Left out:    The 1982 paper's node states, its task reorganisation and group numbers.
-// Deviations:  ELECTION names the missing leader. A receiver that follows this leader starts its
+// Deviations:  Election names the missing leader. A receiver that follows this leader starts its
 //              own election, unless the leader has just announced itself again. Other receivers
-//              only answer OK, and a leader also sends COORDINATOR. Without this rule, every late
-//              ELECTION would start the elections again.
+//              only answer Ok, and a leader also sends Coordinator. Without this rule, every late
+//              Election would start the elections again.
 //              The option `minimum_nodes` comes from Elasticsearch before version 7, not from the
 //              paper. With it, a node leads only while enough nodes have joined it. A node does not
 //              join a new leader while it still hears from its current one.
-//              A heartbeat from a higher node counts as COORDINATOR, so a node that missed the
+//              A heartbeat from a higher node counts as Coordinator, so a node that missed the
 //              announcement still learns who leads. A leader answers a heartbeat from a lower node
-//              with COORDINATOR.
+//              with Coordinator.
 // Assumptions: Every message arrives within a known time, nodes crash but never pause, and there
 //              are no partitions. Otherwise two nodes may lead at once, because no majority is
 //              required.
 // Cost:        If the highest node is dead and m nodes are above the one that detects this, the
-//              election takes m(m+1)/2 ELECTION, m(m-1)/2 OK and n-2 COORDINATOR messages, so the
+//              election takes m(m+1)/2 Election, m(m-1)/2 Ok and n-2 Coordinator messages, so the
 //              worst case is O(n^2). In the best case, m = 1, the option `announce_at_once` saves
-//              the ELECTION and its timeout (Coulouris et al., Distributed Systems, section 15.3).
+//              the Election and its timeout (Coulouris et al., Distributed Systems, section 15.3).
 // Weaknesses:  No epoch, hence no fencing token; split brain in a partition.
 // Scenarios:   tests/scenarios/bully/
 #pragma once
@@ -44,12 +44,12 @@ const Display& bully_display();
 
 /// Known bugs that the option `mutations` can inject. docs/validation/museum.md describes each one.
 enum class BullyMutation : std::uint8_t {
-    /// Bug: a node sends ELECTION to the lower nodes instead of the higher ones, and becomes leader
-    /// when one of them answers OK.
+    /// Bug: a node sends Election to the lower nodes instead of the higher ones, and becomes leader
+    /// when one of them answers Ok.
     asks_lower_nodes,
-    /// Bug: after receiving an OK, a node waits for COORDINATOR without a timeout.
+    /// Bug: after receiving an Ok, a node waits for Coordinator without a timeout.
     no_second_timeout,
-    /// Bug: a node starts a new election for every ELECTION message that it receives, even if it is
+    /// Bug: a node starts a new election for every Election message that it receives, even if it is
     /// already running one.
     no_dedupe,
 };
@@ -66,10 +66,10 @@ struct BullyOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("answer_timeout_ms", self.answer_timeout,
-               "How long a node waits for an OK after sending ELECTION. Must exceed two one-way "
+               "How long a node waits for an Ok after sending Election. Must exceed two one-way "
                "delays.");
         option("coordinator_timeout_ms", self.coordinator_timeout,
-               "How long a node waits for COORDINATOR after an OK before it starts a new election. "
+               "How long a node waits for Coordinator after an Ok before it starts a new election. "
                "Must exceed answer_timeout_ms plus two one-way delays. If not given, it is at "
                "least three times answer_timeout_ms.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
@@ -84,7 +84,7 @@ struct BullyOptions {
                "must exceed two one-way delays.");
         option("announce_at_once", self.announce_at_once,
                "The shortcut of many courses: if the second highest node notices that the highest "
-               "is silent, it announces itself without sending ELECTION. A wrong suspicion then "
+               "is silent, it announces itself without sending Election. A wrong suspicion then "
                "creates two leaders.");
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/validation/museum.md.");
@@ -107,7 +107,7 @@ struct Bully {
         NodeId missed = no_node;
         EL_FIELDS(Election, missed)
     };
-    /// A higher node's answer to ELECTION: "I am alive, so I will take over the election."
+    /// A higher node's answer to Election: "I am alive, so I will take over the election."
     struct Ok {
         EL_FIELDS(Ok)
     };
@@ -121,7 +121,7 @@ struct Bully {
         EL_FIELDS(Heartbeat)
     };
     /// Tells a leader that the sender follows it. If the option `minimum_nodes` is above 1, a node
-    /// sends Join whenever it accepts a COORDINATOR or a heartbeat.
+    /// sends Join whenever it accepts a Coordinator or a heartbeat.
     struct Join {
         EL_FIELDS(Join)
     };
@@ -140,7 +140,7 @@ struct Bully {
         Phase phase = Phase::idle;
         /// The leader that this node suspected when it started an election. If that leader
         /// announces itself again, the field stays set until the leader's next heartbeat. Until
-        /// then, late ELECTION messages that suspect the same leader do not start another election.
+        /// then, late Election messages that suspect the same leader do not start another election.
         NodeId missed = no_node;
         /// The nodes that have sent Join since the last heartbeat, in ascending order. The list is
         /// used only if the option `minimum_nodes` is above 1.

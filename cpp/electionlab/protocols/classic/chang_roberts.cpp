@@ -10,8 +10,8 @@ About ChangRoberts::about() {
             .source = "Chang and Roberts, CACM 22(5), 1979",
             .assumptions = "no message is lost, no node crashes; any delay, in any order",
             .cost =
-                "if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; "
-                "n ELECTED",
+                "if all nodes start: 2n-1 to n(n+1)/2 Election, n H_n on average over all orders; "
+                "n Elected",
             .weaknesses =
                 "nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no "
                 "epoch",

@@ -15,10 +15,10 @@
 // Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
 //              arrives. Messages may have any delay and order. If a crash or a lost message
 //              destroys the greatest id, nobody is elected.
-// Cost:        If all n >= 2 nodes start, the election takes at most n(n+1)/2 ELECTION messages (if
+// Cost:        If all n >= 2 nodes start, the election takes at most n(n+1)/2 Election messages (if
 //              the ids descend clockwise) and at least 2n-1 (if they ascend). The average over all
 //              orders is n H_n = n (1 + 1/2 + ... + 1/n). If only one node starts, and it is d hops
-//              before the greatest id, the election takes d + n. ELECTED adds n messages.
+//              before the greatest id, the election takes d + n. Elected adds n messages.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/chang_roberts/
 #pragma once

@@ -6,7 +6,7 @@ namespace {
 
 void bully_values(ShownNode& node) {
     if (const std::string phase = node.state["memory.phase"].text(); phase != "idle") {
-        node.add("waits for", phase == "awaits_answer"        ? "OK"
+        node.add("waits for", phase == "awaits_answer"        ? "Ok"
                               : phase == "awaits_coordinator" ? "leader"
                                                               : "followers");
     }
@@ -16,9 +16,9 @@ void bully_values(ShownNode& node) {
 
 const Display& bully_display() {
     using enum Sign;
-    static const Display display{.labels = {{"Election", ask, "ELECTION"},
-                                            {"Ok", yes, "OK"},
-                                            {"Coordinator", lead, "COORDINATOR"},
+    static const Display display{.labels = {{"Election", ask, "Election"},
+                                            {"Ok", yes, "Ok"},
+                                            {"Coordinator", lead, "Coordinator"},
                                             {"Heartbeat", beat, "heartbeat"},
                                             {"Join", yes, "join"}},
                                  .compute = bully_values};
@@ -43,7 +43,7 @@ const Display& invitation_display() {
     static const Display display{
         .labels = {{"AreYouCoordinator", beat, "coordinator?"},
                    {"AreYouThere", ask, "there?"},
-                   {"Invite", ask, "join {group.coordinator}?"},
+                   {"Invite", ask, "join {group}?"},
                    {"Accept", yes, "accept"},
                    {"Ready", lead, "ready"},
                    // A coordinator asks everybody all the time, so a "no" is routine as well.

@@ -19,9 +19,9 @@
 //              messages are reordered, a node may compare its id with one from another round. The
 //              greatest id still wins, but the rounds then depend on the delays as well as on the
 //              order of the ids.
-// Cost:        For n >= 2 nodes, each round takes exactly 2n ELECTION messages. There are at most
+// Cost:        For n >= 2 nodes, each round takes exactly 2n Election messages. There are at most
 //              floor(lg n) + 1 rounds, because at most half of the active nodes can be local
-//              maxima. ELECTED adds n messages, so the total is at most 2n floor(lg n) + 3n.
+//              maxima. Elected adds n messages, so the total is at most 2n floor(lg n) + 3n.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/franklin/
 #pragma once

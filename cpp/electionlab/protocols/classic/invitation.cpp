@@ -304,7 +304,7 @@ void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
 // the coordinator might still call the node a member.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
-        effects.note("[ready_times_out] times out waiting for READY from node {coordinator:node}",
+        effects.note("[ready_times_out] times out waiting for Ready from node {coordinator:node}",
                      s.memory.group.coordinator);
         return recovery(s, ctx, effects);
     }

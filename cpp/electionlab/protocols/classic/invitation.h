@@ -83,6 +83,7 @@ struct GroupNumber {
     NodeId coordinator = no_node;
 
     EL_FIELDS(GroupNumber, counter, coordinator)
+    static constexpr bool is_ballot = true;
 };
 
 struct Invitation {

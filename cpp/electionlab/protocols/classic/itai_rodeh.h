@@ -24,8 +24,8 @@
 //              possible id nobody ever leads, because no deterministic algorithm can elect one of
 //              several identical nodes (Angluin, STOC 1980).
 // Cost:        The election ends with probability 1, but its duration is unbounded. On average it
-//              takes O(n log n) ELECTION messages, and ELECTED adds n.
-//              With n = 2 and equal delays, r rounds take exactly 3 + 4 (r - 1) ELECTION messages.
+//              takes O(n log n) Election messages, and Elected adds n.
+//              With n = 2 and equal delays, r rounds take exactly 3 + 4 (r - 1) Election messages.
 //              With K possible ids, the average is then 3 + 4 / (K - 1).
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/itai_rodeh/

@@ -24,13 +24,13 @@
 //              only their order distinguishes the two messages of a phase. If they are reordered,
 //              all nodes may give up while ids circulate forever, or a node without the greatest id
 //              may lead.
-// Cost:        docs/protocols/peterson.md derives these bounds on ELECTION for n >= 2 nodes.
+// Cost:        docs/protocols/peterson.md derives these bounds on Election for n >= 2 nodes.
 //              peterson, dolev_klawe_rodeh: at most 2n floor(lg n) + n. At most floor(lg n) phases
 //              have two or more active nodes and cost 2n each. The last costs at most n (exactly n
 //              for dolev_klawe_rodeh).
 //              peterson_improved: about 1.44 n lg n. There are at most p phases of exactly n
 //              messages, where p is the greatest number with Fibonacci(p + 1) <= n.
-//              ELECTED adds n.
+//              Elected adds n.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/peterson/
 #pragma once

@@ -235,7 +235,7 @@ void Ring::follow(State& s, const Context& ctx, NodeId leader, DurationRange tim
     }
 }
 
-// Sends an ELECTION or COORDINATOR message to the next node on the ring, and keeps a copy until the
+// Sends an Election or Coordinator message to the next node on the ring, and keeps a copy until the
 // message is acknowledged.
 void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects) {
     // In a ring of one node, the message returns to its sender immediately.

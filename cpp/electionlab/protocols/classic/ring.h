@@ -4,7 +4,7 @@
 // Source:      The list-collecting form of the textbooks (Tanenbaum and van Steen, Distributed
 //              Systems, "A Ring Algorithm"); after G. Le Lann, IFIP 1977, and E. Chang and R.
 //              Roberts, CACM 22(5), 1979, who circulate ids rather than lists.
-// Modelled:    ELECTION collects the live nodes, and COORDINATOR circles the ring once to announce
+// Modelled:    Election collects the live nodes, and Coordinator circles the ring once to announce
 //              the result. Every hop is acknowledged, and a successor that does not acknowledge is
 //              skipped. Several nodes may start an election at once. Followers detect a crash when
 //              the leader's heartbeats time out.
@@ -43,7 +43,7 @@ enum class RingMutation : std::uint8_t {
     no_coordinator_round,  ///< bug: the result is not announced to the other nodes
     /// Bug: a node expects no acknowledgement, so it never skips a dead successor.
     dead_not_skipped,
-    orphans_pass,  ///< bug: an ELECTION whose initiator has died keeps circulating
+    orphans_pass,  ///< bug: an Election whose initiator has died keeps circulating
 };
 
 struct RingOptions : RingOrder {
@@ -118,7 +118,7 @@ struct Ring {
         std::int64_t number = 0;
         EL_FIELDS(Coordinator, leader, visited, number)
     };
-    /// Acknowledges the ELECTION or COORDINATOR with this sequence number, and so shows that the
+    /// Acknowledges the Election or Coordinator with this sequence number, and so shows that the
     /// acknowledging node is alive.
     struct Ack {
         std::int64_t number = 0;
@@ -137,7 +137,7 @@ struct Ring {
     /// A message that was sent to the next node on the ring and is not yet acknowledged. `ids` is
     /// the message's list of visited nodes.
     struct Unacknowledged {
-        NodeId leader = no_node;  ///< the announced leader, or `no_node` for an ELECTION
+        NodeId leader = no_node;  ///< the announced leader, or `no_node` for an Election
         IdList ids;
         std::int64_t number = 0;
         EL_FIELDS(Unacknowledged, leader, ids, number)

@@ -17,6 +17,7 @@ struct Ballot {
     NodeId node = no_node;
 
     EL_FIELDS(Ballot, round, node)
+    static constexpr bool is_ballot = true;
 
     friend constexpr bool operator<(const Ballot& a, const Ballot& b) {
         return a.round != b.round ? a.round < b.round : a.node < b.node;

@@ -1,14 +1,8 @@
 // What pictures show of Paxos, Viewstamped Replication and Zab (see node/display.h).
 #include "electionlab/node/display.h"
 
-#include "electionlab/protocols/consensus/ballot.h"
-
 namespace electionlab {
 namespace {
-
-std::string ballot_text(const ShownField& ballot) {
-    return ballot["round"] ? ballot.format("{round}.{node}") : "–";
-}
 
 void add_promises(ShownNode& node) {
     node.add_votes("promises", std::ssize(node.state["memory.promises"].items()),
@@ -17,11 +11,9 @@ void add_promises(ShownNode& node) {
 
 void paxos_values(ShownNode& node) {
     const ShownField disk = node.state["disk"], accepted = disk["accepted"];
-    node.add("promised", ballot_text(disk["promised"]));
-    node.add("accepted", accepted["ballot.round"]
-                             ? accepted.format("{value} in {ballot.round}.{ballot.node}")
-                             : "–");
-    if (disk["chosen.ballot.round"]) {
+    node.add("promised", disk["promised"].text());
+    node.add("accepted", accepted ? accepted.format("{value} in {ballot}") : "–");
+    if (disk["chosen"]) {
         node.add("chosen", disk["chosen.value"].text());
     } else if (node.state["role"].text() == "candidate") {
         add_promises(node);
@@ -29,7 +21,7 @@ void paxos_values(ShownNode& node) {
 }
 
 void multi_paxos_values(ShownNode& node) {
-    node.add("promised", ballot_text(node.state["disk.promised"]));
+    node.add("promised", node.state["disk.promised"].text());
     if (const std::string role = node.state["role"].text();
         role == "candidate" || role == "leader") {
         add_promises(node);
@@ -76,15 +68,12 @@ MessageLabel zab_notification(const ShownField& message, const Value&) {
 const Display& paxos_display() {
     using enum Sign;
     static const Display display{
-        .labels = {{"Prepare", ask, "Prepare {ballot.round}.{ballot.node}"},
-                   {"Promise", yes, "Promise {ballot.round}.{ballot.node} (has {accepted.value})",
-                    "accepted.ballot.round"},
-                   {"Promise", yes, "Promise {ballot.round}.{ballot.node}"},
-                   {"Accept", entries,
-                    "Accept {proposal.ballot.round}.{proposal.ballot.node}: {proposal.value}"},
-                   {"Accepted", yes,
-                    "Accepted {proposal.ballot.round}.{proposal.ballot.node}: {proposal.value}"},
-                   {"Nack", no, "Nack {promised.round}.{promised.node}"},
+        .labels = {{"Prepare", ask, "Prepare {ballot}"},
+                   {"Promise", yes, "Promise {ballot} (has {accepted.value})", "accepted"},
+                   {"Promise", yes, "Promise {ballot}"},
+                   {"Accept", entries, "Accept {proposal.ballot}: {proposal.value}"},
+                   {"Accepted", yes, "Accepted {proposal.ballot}: {proposal.value}"},
+                   {"Nack", no, "Nack {promised}"},
                    {"Chosen", lead, "Chosen: {proposal.value}"}},
         .compute = paxos_values};
     return display;
@@ -92,15 +81,14 @@ const Display& paxos_display() {
 
 const Display& multi_paxos_display() {
     using enum Sign;
-    static const Display display{
-        .labels = {{"Prepare", ask, "Prepare {ballot.round}.{ballot.node}"},
-                   {"Promise", yes, "Promise {ballot.round}.{ballot.node}"},
-                   {"Accept", entries, "Accept slot {slot}"},
-                   {"AcceptReply", yes, "Accepted slot {slot}"},
-                   {"Heartbeat", beat, "heartbeat"},
-                   {"Missing", ask, "has only {held}"},
-                   {"Nack", no, "Nack {promised.round}.{promised.node}"}},
-        .compute = multi_paxos_values};
+    static const Display display{.labels = {{"Prepare", ask, "Prepare {ballot}"},
+                                            {"Promise", yes, "Promise {ballot}"},
+                                            {"Accept", entries, "Accept slot {slot}"},
+                                            {"AcceptReply", yes, "AcceptReply slot {slot}"},
+                                            {"Heartbeat", beat, "heartbeat"},
+                                            {"Missing", ask, "has only {held}"},
+                                            {"Nack", no, "Nack {promised}"}},
+                                 .compute = multi_paxos_values};
     return display;
 }
 

@@ -137,7 +137,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m,
     if (m.ballot < s.disk.promised) {
         effects.note(
             "[refuses_lower_ballot] refuses because it has promised ballot "
-            "{ballot}.{proposer:node}",
+            "{round}.{proposer:node}",
             s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
@@ -146,7 +146,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m,
         // The promise must be on the disk before the answer is sent.
         effects.persist();
         wait_for_a_leader(s, ctx, effects);
-        effects.note("[promises_ballot] promises ballot {ballot}.{proposer:node}", m.ballot.round,
+        effects.note("[promises_ballot] promises ballot {round}.{proposer:node}", m.ballot.round,
                      from);
     }
     effects.send(from, Promise{m.ballot, s.disk.accepted});
@@ -187,7 +187,7 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     m.leader = ctx.self;
     m.acceptors.clear();
     effects.cancel_timer(Timer::patience);
-    effects.note("[leads_ballot] leads in round {ballot}", s.disk.promised.round);
+    effects.note("[leads_ballot] leads in round {round}", s.disk.promised.round);
     const std::vector<Accepted> found = std::exchange(m.reported, {});
     for (const Accepted& slot : found) {
         propose(s, ctx, count(m.acceptors) + 1, slot.ballot.used() ? slot.value : Value{}, effects);
@@ -210,7 +210,7 @@ void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effect
 void MultiPaxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& effects) {
     s.memory.round_seen = std::max(s.memory.round_seen, m.promised.round);
     if (s.memory.role != Role::follower && m.promised > s.disk.promised) {
-        effects.note("[yields_to_ballot] yields to ballot {ballot}.{proposer:node}",
+        effects.note("[yields_to_ballot] yields to ballot {round}.{proposer:node}",
                      m.promised.round, m.promised.node);
         wait_for_a_leader(s, ctx, effects);
     }
@@ -256,7 +256,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, 
     if (m.ballot < s.disk.promised) {
         effects.note(
             "[refuses_lower_ballot] refuses because it has promised ballot "
-            "{ballot}.{proposer:node}",
+            "{round}.{proposer:node}",
             s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
@@ -315,7 +315,7 @@ void MultiPaxos::follow(State& s, const Context& ctx, NodeId leader, Ballot ball
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                     Effects& effects) {
     if (m.ballot < s.disk.promised) {
-        effects.note("[rejects_stale_ballot] rejects a leader from the stale round {ballot}",
+        effects.note("[rejects_stale_ballot] rejects a leader from the stale round {round}",
                      m.ballot.round);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }

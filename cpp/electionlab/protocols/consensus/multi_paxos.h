@@ -92,6 +92,7 @@ struct MultiPaxos {
         Ballot ballot;
         Value value;
         EL_FIELDS(Accepted, ballot, value)
+        static constexpr bool zero_is_none = true;
     };
 
     // --- messages ---

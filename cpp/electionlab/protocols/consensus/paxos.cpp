@@ -138,14 +138,14 @@ void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
         return;
     }
     Memory& m = s.memory;
-    m.ballot = {std::max(s.disk.promised.round, m.round_seen) + 1, ctx.self};
+    m.last_tried = {std::max(s.disk.promised.round, m.round_seen) + 1, ctx.self};
     m.phase = Phase::preparing;
     m.promises.clear();
     m.promises.insert(ctx.self);
     m.reported = s.disk.accepted;
-    s.disk.promised = m.ballot;
+    s.disk.promised = m.last_tried;
     effects.persist();
-    effects.broadcast(Prepare{m.ballot});
+    effects.broadcast(Prepare{m.last_tried});
     effects.cancel_timer(Timer::backoff);
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_timeout));
     if (ctx.options.prepare_quorum.is_met(m.promises, ctx.members)) {
@@ -157,7 +157,7 @@ void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
 // proposer keeps the reported proposal with the highest ballot, because it must propose the same
 // value.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
-    if (s.memory.phase != Phase::preparing || m.ballot != s.memory.ballot) {
+    if (s.memory.phase != Phase::preparing || m.ballot != s.memory.last_tried) {
         effects.note("[ignores_promise] ignores a promise that it no longer needs");
         return;
     }
@@ -176,7 +176,7 @@ void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::accepting;
     const bool bound =
         s.memory.reported.made() && !ctx.options.mutations.has(PaxosMutation::proposes_own_value);
-    const Proposal proposal{s.memory.ballot,
+    const Proposal proposal{s.memory.last_tried,
                             bound ? s.memory.reported.value : ctx.options.value_of(ctx.self)};
     effects.note(bound ? Note("[proposes_accepted_value] has a quorum of promises and must propose "
                               "{value:log_value}, which was accepted before",
@@ -197,10 +197,10 @@ void Paxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& eff
 // 2.5).
 void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& effects) {
     const bool proposes = s.memory.phase == Phase::preparing || s.memory.phase == Phase::accepting;
-    if (!proposes || to <= s.memory.ballot) {
+    if (!proposes || to <= s.memory.last_tried) {
         return;
     }
-    effects.note("[yields_to_ballot] yields to ballot {ballot}.{proposer:node}", to.round, to.node);
+    effects.note("[yields_to_ballot] yields to ballot {round}.{proposer:node}", to.round, to.node);
     s.memory.round_seen = std::max(s.memory.round_seen, to.round);
     if (ctx.options.backoff.max.ns == 0) {
         return prepare(s, ctx, effects);
@@ -221,7 +221,7 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effe
     if (m.ballot < s.disk.promised) {
         effects.note(
             "[refuses_lower_ballot] refuses because it has promised ballot "
-            "{ballot}.{proposer:node}",
+            "{round}.{proposer:node}",
             s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
@@ -246,7 +246,7 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, Effec
     if (ballot < s.disk.promised) {
         effects.note(
             "[refuses_lower_ballot] refuses because it has promised ballot "
-            "{ballot}.{proposer:node}",
+            "{round}.{proposer:node}",
             s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{ballot, s.disk.promised});
     }
@@ -264,7 +264,7 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
         s.disk.history.push_back(proposal);
         // The acceptance must be on the disk before any learner hears of it.
         effects.persist();
-        effects.note("[accepts_proposal] accepts {value:log_value} in round {ballot}",
+        effects.note("[accepts_proposal] accepts {value:log_value} in round {round}",
                      proposal.value.word(), proposal.ballot.round);
     }
     if (ctx.options.learning == Learning::broadcast) {

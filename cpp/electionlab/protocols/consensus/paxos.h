@@ -108,6 +108,7 @@ struct Paxos {
         Ballot ballot;
         LogValue value{};
         EL_FIELDS(Proposal, ballot, value)
+        static constexpr bool zero_is_none = true;
 
         [[nodiscard]] bool made() const { return ballot.used(); }
     };
@@ -164,15 +165,15 @@ struct Paxos {
     static constexpr std::size_t max_remembered = 16;  ///< the maximum length of `Disk::history`
     struct Memory {
         Phase phase = Phase::idle;  ///< the proposer's progress in its current attempt
-        Ballot ballot;              ///< the ballot of the proposer's current or last attempt
-        Nodes promises;             ///< the acceptors that have promised `ballot`
+        Ballot last_tried;          ///< the ballot of the proposer's current or last attempt
+        Nodes promises;             ///< the acceptors that have promised `last_tried`
         /// Of the accepted proposals that the promises have reported, this is the one with the
         /// highest ballot.
         Proposal reported;
         std::int64_t round_seen = 0;  ///< the highest round that the proposer has heard of
         Ballot heard;     ///< the highest ballot for which the learner has seen an acceptance
         Nodes acceptors;  ///< the acceptors that have accepted the ballot `heard`
-        EL_FIELDS(Memory, phase, ballot, promises, reported, round_seen, heard, acceptors)
+        EL_FIELDS(Memory, phase, last_tried, promises, reported, round_seen, heard, acceptors)
     };
     using State = electionlab::State<Paxos>;
     using Context = electionlab::Context<Options>;

@@ -214,7 +214,7 @@ auto Zab::warm_disk(const Options& options, NodeId, NodeId leader) -> Disk {
     return disk;
 }
 
-// With an initial leader, every node starts as if it had just received that leader's UPTODATE.
+// With an initial leader, every node starts as if it had just received that leader's UpToDate.
 void Zab::on_start(State& s, const Context& ctx, Effects& effects) {
     const NodeId leader = ctx.initial_leader;
     if (leader == no_node) {
@@ -484,7 +484,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Eff
         return;
     }
     if (s.memory.stage != Stage::connecting) {
-        // The leader has repeated LEADERINFO, so it missed the ACKEPOCH. Send the ACKEPOCH again.
+        // The leader has repeated LeaderInfo, so it missed the AckEpoch. Send the AckEpoch again.
         if (m.epoch == s.memory.epoch) {
             effects.send(from, s.memory.accepted);
         }
@@ -678,7 +678,7 @@ void Zab::choose_epoch(State& s, const Context& ctx, Effects& effects) {
     accept_epoch(s, ctx, effects);
 }
 
-// Handles a follower's ACKEPOCH. If the follower's history is newer than the leader's, the election
+// Handles a follower's AckEpoch. If the follower's history is newer than the leader's, the election
 // has picked the wrong leader. The leader then disconnects the follower, instead of truncating the
 // follower's history.
 void Zab::on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effects& effects) {
@@ -742,7 +742,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& e
         l->stage = Stage::synchronised;
         send_next_step(s, *l, effects);
     } else {
-        // The follower is already synchronised, so this ACK is its reply to UPTODATE. The handshake
+        // The follower is already synchronised, so this Ack is its reply to UpToDate. The handshake
         // is now complete.
         l->stage = Stage::broadcast;
     }

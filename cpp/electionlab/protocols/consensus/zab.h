@@ -11,9 +11,9 @@
 // Modelled:    The election orders votes by (peer epoch, zxid, server id) and runs in rounds
 //              (ZooKeeper's logical clock). Notifications carry the sender's state, and are
 //              repeated with backoff. A node that sees a quorum waits briefly before it decides,
-//              and a node that starts late finds the existing leader. FOLLOWERINFO, LEADERINFO and
-//              ACKEPOCH agree on the new epoch, and a node stores both its accepted and its current
-//              epoch on disk. NEWLEADER, ACK and UPTODATE complete the handshake. The leader pings
+//              and a node that starts late finds the existing leader. FollowerInfo, LeaderInfo and
+//              AckEpoch agree on the new epoch, and a node stores both its accepted and its current
+//              epoch on disk. NewLeader, Ack and UpToDate complete the handshake. The leader pings
 //              twice per tick, and initLimit and syncLimit are counted in ticks. zab_log.cpp has
 //              synchronisation by DIFF, TRUNC or SNAP, and the broadcast phase.
 // Left out:    Compaction, observers, changes of the ensemble, weights.
@@ -26,7 +26,7 @@
 //              `Closed` models a closed connection or port. A node that crashes sends nothing, as
 //              in a power failure, unless it gets the command CloseConnections just before. A node
 //              that restarts closes its old connections.
-//              A node counts its own vote directly instead of sending itself a message. NEWLEADER
+//              A node counts its own vote directly instead of sending itself a message. NewLeader
 //              includes the DIFF, TRUNC or SNAP, and a follower writes all of it at once. Pings
 //              repeat the commit index. The leader counts its timeouts in its own ticks.
 // Assumptions: Crash faults, a durable disk. Safety does not depend on timing.
@@ -70,6 +70,7 @@ struct ZabVote {
     Epoch peer_epoch = 0;
 
     EL_FIELDS(ZabVote, leader, zxid, peer_epoch)
+    static constexpr bool zero_is_none = true;
 };
 
 /// Returns whether vote `a` beats vote `b`. Votes are compared by peer epoch, then by zxid, then by
@@ -282,8 +283,8 @@ struct Zab {
 
     // --- state ---
     struct Disk {
-        Epoch accepted_epoch = 0;  ///< the epoch of the last accepted LEADERINFO
-        Epoch current_epoch = 0;   ///< the epoch of the last accepted NEWLEADER
+        Epoch accepted_epoch = 0;  ///< the epoch of the last accepted LeaderInfo
+        Epoch current_epoch = 0;   ///< the epoch of the last accepted NewLeader
         Zxid last_zxid;
         Log<Transaction> history{};
         EL_FIELDS(Disk, accepted_epoch, current_epoch, last_zxid, history)
@@ -339,8 +340,8 @@ struct Zab {
         /// A tick number. The leader closes the connection after this tick, unless it hears from
         /// the learner again.
         std::int64_t deadline = 0;
-        bool accepted = false;      ///< whether the learner's ACKEPOCH counts towards the quorum
-        bool acknowledged = false;  ///< whether the learner's ACK counts towards the quorum
+        bool accepted = false;      ///< whether the learner's AckEpoch counts towards the quorum
+        bool acknowledged = false;  ///< whether the learner's Ack counts towards the quorum
         /// Whether a tick has begun since the leader last sent this learner a handshake message. If
         /// so, the leader resends the message at the next tick.
         bool waited = false;
@@ -370,7 +371,7 @@ struct Zab {
         /// While the node follows, this is the progress of its handshake with the leader.
         Stage stage = Stage::connecting;
         std::int64_t refusals = 0;
-        /// The ACKEPOCH message that this follower has sent. The follower keeps the message in case
+        /// The AckEpoch message that this follower has sent. The follower keeps the message in case
         /// it must send it again.
         AckEpoch accepted;
         /// While the node leads, this is the phase of Zab that it has reached.

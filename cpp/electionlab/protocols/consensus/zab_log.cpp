@@ -44,7 +44,7 @@ bool a_quorum_has_the_epoch_of_a_leader(const AllNodes<Zab>& nodes) {
 
 // --- synchronisation ---
 
-// Builds the NEWLEADER message that brings a follower up to date. The leader knows only the id
+// Builds the NewLeader message that brings a follower up to date. The leader knows only the id
 // (zxid) of the follower's last transaction. If the leader has transactions from that zxid's epoch,
 // it can tell where the two histories diverge, and sends only what follows. Otherwise it sends its
 // whole history.
@@ -60,7 +60,7 @@ auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     return {s.memory.epoch, s.disk.last_zxid, sync, keep, history.after(keep)};
 }
 
-// Updates the follower's history from the leader's NEWLEADER message. The follower does not
+// Updates the follower's history from the leader's NewLeader message. The follower does not
 // truncate its history if it is already in the message's epoch. The message may then be stale, and
 // truncating could remove acknowledged transactions.
 void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {

@@ -24,7 +24,7 @@ About Omega::about() {
             .source = "Aguilera, Delporte-Gallet, Fauconnier and Toueg, PODC 2004",
             .assumptions =
                 "one live node whose messages become timely, fair lossy links, durable counts",
-            .cost = "n-1 ALIVE per interval once stable, all from the leader",
+            .cost = "n-1 Alive per interval once stable, all from the leader",
             .weaknesses = "two leaders in a partition and while it settles; no epoch",
             .max_nodes = 1000,
             .summary = "Each node counts accusations. The node that was accused least leads."};

@@ -4,8 +4,8 @@
 // Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg,
 //              "Communication-efficient leader election and consensus with limited link synchrony",
 //              PODC 2004, the algorithm for one eventually timely source and fair lossy links.
-// Modelled:    A node that believes it leads sends ALIVE with its accusation count and phase. If a
-//              peer's ALIVE is late, the node sends that peer an ACCUSATION and increases the
+// Modelled:    A node that believes it leads sends Alive with its accusation count and phase. If a
+//              peer's Alive is late, the node sends that peer an Accusation and increases the
 //              timeout for that peer. Of the nodes heard from recently, the one with the fewest
 //              accusations leads, and the lowest id breaks ties. A node that steps down voluntarily
 //              starts a new phase, so that accusations about its silence do not count.
@@ -13,7 +13,7 @@
 // Deviations:  Nodes can restart, whereas crashes in the paper are permanent. The accusation count
 //              is stored on disk, and a restart counts as an accusation, so an unstable node does
 //              not regain leadership. If an initial leader is given, each lower node starts with
-//              one accusation. If an ALIVE reports a lower count than the receiver knows, the
+//              one accusation. If an Alive reports a lower count than the receiver knows, the
 //              receiver replies with the higher count. This happens only if the sender lost its
 //              disk.
 // Assumptions: The messages from some live node to all others eventually become timely. Other links
@@ -45,7 +45,7 @@ struct OmegaOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("heartbeat_interval_ms", self.heartbeat_interval,
-               "Time between a leader's ALIVE messages (eta); above 0.");
+               "Time between a leader's Alive messages (eta); above 0.");
         option("timeout_ms", self.timeout,
                "The initial timeout for a peer. Should exceed the heartbeat interval, ideally by "
                "more than the variation in delay.");
@@ -74,7 +74,7 @@ struct Omega {
         EL_FIELDS(Alive, accusations, phase)
     };
     /// Accuses the receiver of being slow. A node sends this message when it times out waiting for
-    /// the receiver's ALIVE heartbeat.
+    /// the receiver's Alive heartbeat.
     struct Accusation {
         /// The `phase` in the last heartbeat from the accused node. A node's phase counts how many
         /// times it has stepped down voluntarily. The accused node ignores an accusation with an
@@ -83,7 +83,7 @@ struct Omega {
         EL_FIELDS(Accusation, phase)
     };
     /// Tells the receiver how many times it has been accused. A node sends this message if the
-    /// receiver reported too few accusations in its ALIVE heartbeat.
+    /// receiver reported too few accusations in its Alive heartbeat.
     struct Reminder {
         std::int64_t accusations = 0;
         EL_FIELDS(Reminder, accusations)
@@ -101,7 +101,7 @@ struct Omega {
         std::int64_t accusations = 0;  ///< the highest accusation count that the peer has reported
         std::int64_t phase = 0;
         std::int64_t expiries = 0;  ///< how many times the timeout for this peer has expired
-        bool active = false;  ///< whether the peer's last ALIVE arrived less than a timeout ago
+        bool active = false;  ///< whether the peer's last Alive arrived less than a timeout ago
         EL_FIELDS(Peer, accusations, phase, expiries, active)
     };
     struct Memory {

@@ -4,7 +4,7 @@
 // Source:      A. Das, I. Gupta, A. Motivala, "SWIM: Scalable Weakly-consistent Infection-style
 //              Process Group Membership Protocol", DSN 2002: section 3.1 (probing), 3.2 and 4.1
 //              (dissemination), 4.2 (suspicion), 4.3 (round-robin probe targets).
-// Modelled:    A probe uses PING, then PING-REQ through k proxies, and ACK. The updates ALIVE,
+// Modelled:    A probe uses Ping, then PingReq through k proxies, and Ack. The updates ALIVE,
 //              SUSPECT and CONFIRM have incarnation numbers. Every message carries updates, and
 //              those that were sent least often go first. Each update is sent
 //              lambda * ceil(log2(n + 1)) times. Targets are probed in a random order that is
@@ -56,7 +56,7 @@ struct SwimOptions {
                "The protocol period, in which each node probes one other node. Should exceed "
                "ping_timeout_ms plus four one-way delays.");
         option("ping_timeout_ms", self.ping_timeout,
-               "How long a node waits for an ACK before it asks proxies. Should exceed two one-way "
+               "How long a node waits for an Ack before it asks proxies. Should exceed two one-way "
                "delays.");
         option("proxies", self.proxies,
                "How many proxies are asked to ping a silent node (k); may be 0.");

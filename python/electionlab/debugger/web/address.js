@@ -155,9 +155,9 @@ class Replay {
     // can make the messages in flight multiply.
     async approach(event) {
         if (this.byHand && event > this.state.last) {
-            // Only "settle" runs events that are not actions there.
+            // Only "deliver_all" runs events that are not actions there.
             await this.ask({ do: "seek", event: this.state.last });
-            await this.ask({ do: "settle" });
+            await this.ask({ do: "deliver_all" });
         }
         for (let to = this.state.last + STRIDE; to < event; to += STRIDE) {
             await this.ask({ do: "seek", event: to, at_ms: 0 });

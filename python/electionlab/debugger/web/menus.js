@@ -124,7 +124,7 @@ export class Menus extends Pane {
             jump("previous violation", "violation", -1),
             ["go to the start", () => page.seek(0), { key: "Home" }],
             ["go to the end", () => page.seek(state.last), { key: "End" }],
-            live ? ["settle", () => page.settle(),
+            live ? ["deliver all", () => page.deliverAll(),
                 { title: "Deliver all messages without letting time pass" }] : null,
             live && !about.by_hand ? this.row("run", hints, until) : null,
             this.picker("speed", SPEEDS.map((speed) => [speed, `${speed} ms per second`]),

@@ -148,11 +148,11 @@ export class Page {
         await this.ask({ do: "step" });
     }
 
-    settle() {
+    deliverAll() {
         this.pause();
         this.say("");
         this.log.chunks.clear();
-        return this.ask({ do: "settle" });
+        return this.ask({ do: "deliver_all" });
     }
 
     // While a request is in flight, only the newest target is kept, so the slider does not lag.

@@ -122,7 +122,7 @@ class PageSource {
             await (this.started ??= this.begin());
             if (request.do === "export") return { text: await this.export(request) };
             const reply = this.player.ask(request);
-            if (["act", "undo", "fork", "switch", "settle"].includes(request.do)) {
+            if (["act", "undo", "fork", "switch", "deliver_all"].includes(request.do)) {
                 this.changed = true;
                 this.ownActions = this.changes();
             }

@@ -190,7 +190,7 @@ function bully(run) {
             "node: are you alive?");
     };
     const answers = ({ node }) => (run.sender > node ? undefined : run.once("ok",
-        `Node ${run.name(node)} is higher than node ${run.name(run.sender)}, so it answers OK: ` +
+        `Node ${run.name(node)} is higher than node ${run.name(run.sender)}, so it answers Ok: ` +
         "leave it to me."));
     const silent = () => null;
     return {

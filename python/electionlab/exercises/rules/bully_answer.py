@@ -1,7 +1,7 @@
-"""Bully with a student's answer to an ELECTION message (Garcia-Molina 1982, in textbook form).
+"""Bully with a student's answer to an Election message (Garcia-Molina 1982, in textbook form).
 
 The leader has crashed, and no other node does. So there are no heartbeats, and a node that has got
-an OK needs no second timeout.
+an Ok needs no second timeout.
 """
 
 from __future__ import annotations
@@ -30,22 +30,22 @@ class Node:
     _calls: list[tuple[str, int]] = dataclasses.field(default_factory=list, repr=False)
 
     def send_ok(self, receiver: int) -> None:
-        """Sends OK to another node."""
+        """Sends Ok to another node."""
         if forms.node(_CRASHED_NODE)(receiver) == self.number:
-            raise ValueError("a node cannot send OK to itself")
+            raise ValueError("a node cannot send Ok to itself")
         self._calls.append(("send_ok", int(receiver)))
 
     def start_election(self) -> None:
-        """Sends ELECTION to all higher nodes, and leads if none of them answers in time."""
+        """Sends Election to all higher nodes, and leads if none of them answers in time."""
         self._calls.append(("start_election", 0))
 
     def become_leader(self) -> None:
-        """Leads at once, and sends COORDINATOR to all lower nodes."""
+        """Leads at once, and sends Coordinator to all lower nodes."""
         self._calls.append(("become_leader", 0))
 
 
 class YourBully(UserProtocol):
-    """Bully, in which ``handler`` reacts to each ELECTION message."""
+    """Bully, in which ``handler`` reacts to each Election message."""
 
     name = "bully_with_your_rule"
     title = "Bully with your answer"
@@ -55,9 +55,9 @@ class YourBully(UserProtocol):
 
     def __init__(self, handler: Callable[[Node, int], Any]) -> None:
         self.message_labels = {
-            "Election": "ELECTION",
-            "Ok": ("OK", "yes"),
-            "Coordinator": ("COORDINATOR", "lead"),
+            "Election": "Election",
+            "Ok": ("Ok", "yes"),
+            "Coordinator": ("Coordinator", "lead"),
         }
         super().__init__(_CRASHED_NODE)
 
@@ -87,31 +87,31 @@ class YourBully(UserProtocol):
 
     def on_timer(self, ctx: NodeContext, timer: str) -> None:
         """Leads, because no higher node has answered."""
-        ctx.note("gets no OK in time")
+        ctx.note("gets no Ok in time")
         _become_leader(ctx)
 
     def on_message(self, ctx: NodeContext, sender: int, message: Message) -> None:
-        """Handles ELECTION with the student's function, and the other messages as Bully does."""
+        """Handles Election with the student's function, and the other messages as Bully does."""
         if ctx.node == _CRASHED_NODE:
             return
         if message.kind == "Election":
             self._on_election(ctx, sender)
         elif message.kind == "Coordinator":
-            ctx.note(f"gets COORDINATOR from node {sender} and follows it")
+            ctx.note(f"gets Coordinator from node {sender} and follows it")
             ctx.memory.update(leader=sender, electing=False)
             ctx.cancel_timer("answer")
         else:
-            ctx.note(f"gets an OK from node {sender}")
+            ctx.note(f"gets an Ok from node {sender}")
             ctx.cancel_timer("answer")
 
     def _on_election(self, ctx: NodeContext, sender: int) -> None:
         calls = self._decide(ctx.node, ctx.memory["electing"], sender)
-        ctx.note(f"gets ELECTION from node {sender}")
+        ctx.note(f"gets Election from node {sender}")
         if not calls:
             ctx.note("ignores it")
         for call, receiver in calls:
             if call == "send_ok":
-                ctx.note(f"sends OK to node {receiver}")
+                ctx.note(f"sends Ok to node {receiver}")
                 ctx.send(receiver, "Ok")
             elif call == "become_leader":
                 _become_leader(ctx)
@@ -159,7 +159,7 @@ def _only_the_highest_leads(state: CheckedState) -> bool:
 
 
 def judge(handler: Callable[[Node, int], Any]) -> Judgement:
-    """Model-checks Bully with a student's answer to ELECTION."""
+    """Model-checks Bully with a student's answer to Election."""
     protocol = YourBully(handler)
     run, states = worst_run(
         protocol,
@@ -185,6 +185,6 @@ def judge(handler: Callable[[Node, int], Any]) -> Judgement:
         "one_election": mistake_in(last),
     }[run.name]
     # The checker cannot begin with a crashed node, so the node was only silent. Show it as crashed.
-    steps = [step for step in run.steps if step.get("message", {}).get("to") != _CRASHED_NODE]
+    steps = [step for step in run.steps if step.get("message", {}).get("receiver") != _CRASHED_NODE]
     shown = run._with_steps(protocol, [{"step": "crash", "node": _CRASHED_NODE}, *steps])
     return wrong(f"{why}. This is the shortest such run.", shown)

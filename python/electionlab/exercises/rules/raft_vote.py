@@ -169,7 +169,7 @@ def judge(handler: Callable[[Node, int, int], bool]) -> Judgement:
     last = run.states[-1]
     if run.name == "raft_rules":
         return wrong(f"{mistake_in(last)}. This is the shortest such run.", run)
-    (one, other), term = last.leaders[:2], last.node(run.steps[-1]["message"]["to"])["term"]
+    (one, other), term = last.leaders[:2], last.node(run.steps[-1]["message"]["receiver"])["term"]
     return wrong(
         f"nodes {one} and {other} both win term {term}. This is the shortest such run.", run
     )

@@ -94,7 +94,7 @@ TEST_CASE("bully: a node starts no second election while its first is running", 
     CHECK(node.sent<Bully::Election>().empty());
 }
 
-TEST_CASE("bully: a leader answers OK and tells the sender alone who leads", "[bully]") {
+TEST_CASE("bully: a leader answers Ok and tells the sender alone who leads", "[bully]") {
     const bool top = GENERATE(true, false);
     BullyNode node(4, top ? 4 : 5);
     node.start();
@@ -128,7 +128,7 @@ TEST_CASE("bully: a follower starts an election only if the missing leader is it
         CHECK(node.sent<Bully::Ok>().size() == 1);
         CHECK(node.sent<Bully::Election>().empty());
         CHECK(node.view() == View{Role::follower, 3, 0});
-        CHECK_FALSE(node.sets(Bully::Timer::leader));  // ELECTION does not reset the leader timeout
+        CHECK_FALSE(node.sets(Bully::Timer::leader));  // Election does not reset the leader timeout
     }
     node.receive(1, Bully::Heartbeat{});  // a lower node's claim to lead is ignored
     CHECK(node.view() == View{Role::follower, 3, 0});
@@ -136,13 +136,13 @@ TEST_CASE("bully: a follower starts an election only if the missing leader is it
     CHECK(node.sent<Bully::Ok>().size() == 1);
     const auto asked = node.sent<Bully::Election>();
     REQUIRE(asked.size() == 2);
-    CHECK(asked[0].second.missed == 3);  // its ELECTION names the missing leader
+    CHECK(asked[0].second.missed == 3);  // its Election names the missing leader
     CHECK(node.view().role == Role::candidate);
     node.receive(3, Bully::Ok{});
     node.expire(Bully::Timer::coordinator);
     REQUIRE(node.sent<Bully::Election>().size() == 2);
     CHECK(node.sent<Bully::Election>()[0].second.missed == 3);
-    // The leader is alive, so late ELECTION messages about it are stale.
+    // The leader is alive, so late Election messages about it are stale.
     node.receive(3, Bully::Coordinator{});
     node.receive(1, Bully::Election{3});
     CHECK(node.sent<Bully::Ok>().size() == 1);
@@ -214,7 +214,7 @@ TEST_CASE("bully: lost messages only delay the election of a leader", "[bully][l
     }
 }
 
-TEST_CASE("bully: ELECTION goes only to higher nodes, and COORDINATOR only to lower ones",
+TEST_CASE("bully: Election goes only to higher nodes, and Coordinator only to lower ones",
           "[bully]") {
     BullyNode node(3, 5);
     node.start();
@@ -268,7 +268,7 @@ TEST_CASE("bully: with minimum_nodes, a node leads only while enough nodes follo
     CHECK(follower.sent<Bully::Join>().empty());
 }
 
-TEST_CASE("bully: a node leads if it gets no OK, and retries if it gets no COORDINATOR",
+TEST_CASE("bully: a node leads if it gets no Ok, and retries if it gets no Coordinator",
           "[bully]") {
     BullyNode node(2, 3);
     node.start();
@@ -288,7 +288,7 @@ TEST_CASE("bully: a node that answers and dies is noticed by the coordinator tim
     Story s = warm(4);
     s.crash(4);
     s.fire(1, "leader");
-    // Nodes 2 and 3 have received ELECTION. Node 3 answers nodes 1 and 2, and then crashes.
+    // Nodes 2 and 3 have received Election. Node 3 answers nodes 1 and 2, and then crashes.
     s.until(7);
     s.until(12);
     s.crash(3);

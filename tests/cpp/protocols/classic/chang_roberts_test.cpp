@@ -27,7 +27,7 @@ std::vector<NodeId> ascending(NodeId count) {
     return ids;
 }
 
-/// Runs a whole election, checks that the greatest id wins, and returns the number of ELECTION
+/// Runs a whole election, checks that the greatest id wins, and returns the number of Election
 /// messages.
 std::int64_t cost(const std::vector<NodeId>& order, const std::vector<NodeId>& initiators = {},
                   const Value& config = Dict{{"network", network(1)}}) {

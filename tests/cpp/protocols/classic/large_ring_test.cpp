@@ -23,7 +23,7 @@ IdRingOptions shuffled_ring(NodeId nodes, std::int64_t seed) {
     return options;
 }
 
-/// Returns the number of ELECTION messages for an order. Each id travels clockwise to the next
+/// Returns the number of Election messages for an order. Each id travels clockwise to the next
 /// greater id, and the greatest circles the whole ring. A stack sums these distances in linear
 /// time.
 std::int64_t messages_by_order(const Ids& clockwise) {

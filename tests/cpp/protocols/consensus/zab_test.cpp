@@ -371,7 +371,7 @@ TEST_CASE("zab: a follower with a newer history is disconnected rather than trun
     CHECK(node.sent<Zab::NewLeader>().empty());
 }
 
-TEST_CASE("zab: a follower persists history and epoch before its ACK, and follows at UPTODATE",
+TEST_CASE("zab: a follower persists history and epoch before its ACK, and follows at UpToDate",
           "[zab][synchronisation][safety]") {
     Node node = following();
     // Ignored, because it has not accepted the epoch yet.
@@ -441,7 +441,7 @@ TEST_CASE("zab: a follower's last zxid decides between DIFF, TRUNC and SNAP", "[
     check({{{1, 1}, 71}, {{2, 1}, 99}}, Zab::Sync::snap, 0);
 }
 
-TEST_CASE("zab: a delayed NEWLEADER does not remove acknowledged transactions", "[zab][safety]") {
+TEST_CASE("zab: a delayed NewLeader does not remove acknowledged transactions", "[zab][safety]") {
     Node node = following();
     const Zab::Disk disk{1, 1, {1, 1}, {{{1, 1}, 71}}};
     node.state.disk = disk;

@@ -25,7 +25,7 @@ _cached = functools.lru_cache(maxsize=50_000)
 
 def _prepared(protocol: RaftLog, node: int, **state: Any) -> Cluster:
     cluster = Cluster(protocol, seed=0)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.set_state(node, **state)
     return cluster
 

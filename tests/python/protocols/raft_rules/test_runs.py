@@ -151,7 +151,7 @@ def test_a_museum_exhibit_breaks_its_rule(name: str) -> None:
 def test_a_node_that_ignores_a_snapshots_members_is_caught_when_it_runs_for_election() -> None:
     protocol = el.RaftLog(3, mutations=["install_ignores_members"], snapshot_threshold=1)
     cluster = el.Cluster(protocol, seed=1, initial_leader=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.crash(3, restart_after_ms=400)
     for member in (3, 2):
         cluster.command(1, "AddLearner", member=member)

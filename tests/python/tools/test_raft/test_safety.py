@@ -72,6 +72,6 @@ def test_a_script_knows_the_messages_in_flight_as_the_engine_does() -> None:
         script.deliver(script.matching(receiver=1)[0])
         engine = [x for x in script.cluster.pending if x.kind == "message"]
     assert script.role(1) == "leader"
-    assert sorted((x.message, x.peer, x.node, x.message_kind) for x in engine) == [
+    assert sorted((x.message, x.sender, x.node, x.message_kind) for x in engine) == [
         message[:4] for message in script.in_flight
     ]
