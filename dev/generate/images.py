@@ -2,7 +2,7 @@
 """Redraws the images in docs/images that have no script of their own.
 
     python dev/generate/images.py [readme] [runs] [cases] [checker] [measured] [reproductions]
-                                  [compare] [first_page]
+                                  [compare] [first_page] [stepping]
 
 Without arguments it draws all of them. See also gallery.py, report_images.py, screenshots.py and
 bench/accuracy/calibration.py.
@@ -61,6 +61,15 @@ def example(page: str, containing: str) -> dict[str, Any]:
 def readme() -> None:
     keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot(zoom=True))
     keep("timeouts", example("../README.md", "timeouts.png")["result"].plot())
+
+
+def stepping() -> None:
+    page = (DOCS / "reference/stepping.md").read_text(encoding="utf-8")
+    for scene in page.split("\n### ")[1:]:
+        code = re.findall(r"```python.*?\n(.*?) *cluster.trace.plot", scene, re.S)[0]
+        variables: dict[str, Any] = {"el": el}
+        exec(re.sub(r"def test_.*", "if True:", code), variables)
+        keep(re.findall(r"images/(\w+)", scene)[0], variables["cluster"].trace.plot())
 
 
 def first_page() -> None:
@@ -136,6 +145,7 @@ def compare() -> None:
 if __name__ == "__main__":
     functions = (
         readme,
+        stepping,
         first_page,
         research,
         runs,
