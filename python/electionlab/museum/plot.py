@@ -46,7 +46,7 @@ def plot_shown(
     for run, (title, caption), one in zip(runs, _titles(shown), axes, strict=True):
         cluster = run.cluster()
         cluster.run(until=end_ms)
-        plot_space_time(cluster.trace, ax=one)
+        plot_space_time(cluster.trace, ax=one, zoom=False)
         # The fixed protocol replays the steps of the buggy run, but one of these steps may be
         # impossible once the bug is fixed. In that case, fade out the rest of the fixed protocol's
         # plot.

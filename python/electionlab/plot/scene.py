@@ -152,6 +152,8 @@ def scenes_of(
         at = min(now, math.nextafter(trace.end_ms, 0))
         cut = next((s.links for s in cuts if s.start_ms <= at < s.end_ms), frozenset())
         moment = f"{caption}, at {now:.1f} ms"
+        if step := trace._step_at(now):
+            moment += f", event {step}"
         yield Scene(node_map, services, word, moment, tuple(nodes), messages, cut, next(diagnoses))
 
 

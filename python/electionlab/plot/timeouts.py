@@ -41,6 +41,7 @@ from electionlab.plot.titles import (
     faults_of,
     format_ms,
     healings,
+    moment,
     name_nodes,
     takeovers,
 )
@@ -101,7 +102,7 @@ def plot_timeouts(
             the protocol has no timeouts, or the trace is read-only or from the model checker.
     """
     lanes = make_lanes(trace, start_ms, end_ms, nodes)
-    found = timeouts(trace, lanes.nodes, lanes.start_ms, lanes.end_ms)
+    found = timeouts(lanes.trace, lanes.nodes, lanes.start_ms, lanes.end_ms)
     longest = max((t.due_ms - t.start_ms for t in found), default=0.0) or 1.0
     if longest >= NEVER_MS / 2:
         raise ValueError(
@@ -160,11 +161,11 @@ class _Slopes:
             colour, shapes = _COLOURS[number % len(_COLOURS)], []
             for t in (t for t in self.found if t.name == name):
                 base = self.point(t, t.due_ms)[1]
-                slope = self.point(t, t.start_ms), self.point(t, t.end_ms)
+                slope = [self.point(t, at) for at in self.lanes.axis.corners(t.start_ms, t.end_ms)]
                 shapes.append([(t.start_ms, base), *slope, (t.end_ms, base)])
             fill = to_rgba(colour, 0.22)
             shades = PolyCollection(shapes, facecolors=[fill], linewidths=0, gid="time-left")
-            lines = LineCollection([s[1:3] for s in shapes], colors=colour, linewidths=1.3)
+            lines = LineCollection([s[1:-1] for s in shapes], colors=colour, linewidths=1.3)
             for collection in (shades, lines):
                 self.ax.add_collection(collection, autolim=False)
             entries.append((Patch(fc=fill, ec=colour), f"{style.plain(name)}: time left"))
@@ -235,7 +236,7 @@ class _Slopes:
             own = [t for t in self.found if t.node == node]
             expired = [t for t in own if t.ending == "expired"]
             for t in expired if len(expired) <= _MAX_LABELS else []:
-                self._label(room, t, t.end_ms, f"at {format_ms(t.end_ms)}", _EXPIRY)
+                self._label(room, t, t.end_ms, f"at {moment(trace, t.end_ms)}", _EXPIRY)
             for t in own:
                 if t.ending == "running" and self.lanes.shows(t.due_ms):
                     self._label(room, t, t.due_ms, f"due at {format_ms(t.due_ms)}", style.SOFT_INK)
@@ -287,15 +288,15 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
         if trace._declared("base_name") not in TIMEOUTS:
             # The timer may only pace heartbeats, so its node need not have timed out.
             timer = f"the {earliest.name} of {names[earliest.node - 1]}"
-            return f"{timer} {verb} {order}, at {format_ms(at_ms)}"
+            return f"{timer} {verb} {order}, at {moment(trace, at_ms)}"
         nodes = {t.node for t, at in zip(among, times, strict=True) if at == at_ms}
         if len(nodes) > 1:
             who = name_nodes([trace.labels[node - 1] for node in sorted(nodes)])
-            return f"{who} {several} together at {format_ms(at_ms)}"
+            return f"{who} {several} together at {moment(trace, at_ms)}"
         (node,) = nodes
         if node > trace.nodes:
-            return f"the {earliest.name} {verb} at the {names[node - 1]} at {format_ms(at_ms)}"
-        return f"{names[node - 1]} {one} {order}, at {format_ms(at_ms)}"
+            return f"the {earliest.name} {verb} at the {names[node - 1]} at {moment(trace, at_ms)}"
+        return f"{names[node - 1]} {one} {order}, at {moment(trace, at_ms)}"
 
     if expired:
         state = first(expired, "times out", "time out")
@@ -304,11 +305,11 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     else:
         # A service may have more deadlines than its lane shows, such as one for each session.
         none = "none of these timeouts" if trace.actors > trace.nodes else "no timeout"
-        state = f"{none} expires from {'then' if faults else format_ms(since)} until "
-        state += format_ms(min(lanes.end_ms, trace.end_ms))
+        state = f"{none} expires from {'then' if faults else moment(trace, since)} until "
+        state += moment(trace, min(lanes.end_ms, trace.end_ms))
     if len(lanes.nodes) < trace.nodes:
         state = f"of the nodes shown, {state}"
-    parts = [*(f"{what} at {format_ms(at)}" for at, what in faults), state]
+    parts = [*(f"{what} at {moment(trace, at)}" for at, what in faults), state]
     after = min((t.end_ms for t in expired), default=lanes.end_ms)
     reigns = takeovers(trace, after, lanes.end_ms)
     if len(reigns) > 1:
@@ -316,8 +317,8 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     elif reigns:
         (reign,) = reigns
         for at_ms in healings(trace, since, reign.start_ms)[-1:]:
-            parts.append(f"the network heals at {format_ms(at_ms)}")
-        parts.append(f"{names[reign.node - 1]} leads at {format_ms(reign.start_ms)}")
+            parts.append(f"the network heals at {moment(trace, at_ms)}")
+        parts.append(f"{names[reign.node - 1]} leads at {moment(trace, reign.start_ms)}")
         spans = timeline.role_spans(trace)
         acting = (s for s in spans if s.start_ms < reign.start_ms < s.end_ms and s.role == "leader")
         if rival := next((span.node for span in acting if span.node != reign.node), 0):

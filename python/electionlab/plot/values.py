@@ -17,7 +17,6 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.plot import style
 from electionlab.plot.lanes import Lanes
 from electionlab.plot.room import Room, width_of
-from electionlab.traces.read_only import ReadOnlyTrace
 
 # The values come from a replay, so they are drawn only for a part of a run up to this size.
 _MAX_EVENTS, _MAX_NODES = 3000, 16
@@ -49,7 +48,7 @@ def samples_of(lanes: Lanes) -> dict[int, list[Sample]]:
     steps, nodes = c["step"][rows].tolist(), c["node"][rows].tolist()
     moments |= zip(zip(steps, nodes, strict=True), times[rows].tolist(), strict=True)
     too_large = len(moments) > _MAX_EVENTS or len(lanes.nodes) > _MAX_NODES
-    if isinstance(trace, ReadOnlyTrace) or undeclared or too_large:
+    if trace.why_read_only or undeclared or too_large:
         return {}
     cluster, end_ms = trace.replay(), min(lanes.end_ms, trace.end_ms)
     changes: dict[int, dict[float, Any]] = {node: {} for node in lanes.nodes}
@@ -102,21 +101,23 @@ def names_of(samples: Sequence[Sample]) -> list[str]:
     return list(dict.fromkeys(value["name"] for sample in samples for value in sample.values))
 
 
-def draw_strip(ax: Axes, room: Room, y: float, samples: Sequence[Sample]) -> list[str]:
+def draw_strip(
+    ax: Axes, room: Room, lanes: Lanes, node: int, samples: Sequence[Sample]
+) -> list[str]:
     """Draws a service's first value in its lane, as one box for each text that it takes.
 
     If the value runs out, or the head of its queue does, a shade shows the time that is left.
     Returns a note for the caption that says so.
     """
-    name = names_of(samples)[0]
+    name, y = names_of(samples)[0], lanes.y(node)
     shades, what = [], ""
     for sample in samples:
         for value in sample.values[:1]:
             timed = (value.get("items") or [value])[0]
             if "until_ms" in timed and timed["until_ms"] > sample.start_ms:
                 what = f"first of the {name}" if "items" in value else name
-                # Several points keep the slope right where the time axis is stretched.
-                at = np.linspace(sample.start_ms, min(sample.end_ms, timed["until_ms"]), 6)
+                end_ms = min(sample.end_ms, timed["until_ms"])
+                at = np.array(lanes.axis.corners(sample.start_ms, end_ms))
                 left = np.minimum((timed["until_ms"] - at) / timed["total_ms"], 1)
                 top = list(zip(at, y + STRIP - 2 * STRIP * left, strict=True))
                 shades.append([(at[0], y + STRIP), *top, (at[-1], y + STRIP)])

@@ -477,7 +477,7 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
             queued_at = waiting.drop(message) if reasons[detail] == "receiver_down" else None
             losses.append((start, at, reasons[detail], queued_at, due))
             _remove_in_flight(sent.get(message), at)
-    found += _lost_flights(losses, found, trace.end_ms)
+    found += _lost_flights(trace, losses, found)
     for message, arrived in waiting.left():
         if s := sent.get(message):
             _remove_in_flight(s, arrived)
@@ -541,6 +541,45 @@ def message_labels(trace: Trace, shown: Iterable[Flight]) -> dict[int, MessageLa
     return {number: label for number, row in rows if (label := trace._message_label(row))}
 
 
+def view_changes(trace: Trace) -> list[tuple[int, float]]:
+    """Returns (node, time in ms) for each change of a node's role, leader or epoch."""
+    c, rows = trace._columns, _rows_of_kinds(trace, "view")
+    return list(zip(c["node"][rows].tolist(), (c["time_ns"][rows] / 1e6).tolist(), strict=True))
+
+
+def expiries(trace: Trace) -> list[tuple[int, float, str]]:
+    """Returns (node, time in ms, name of the timer) for each timer that expires."""
+    c, names = trace._columns, trace._timers
+    rows = _rows_of_kinds(trace, "timer").tolist()
+    return [(int(c["node"][r]), c["time_ns"][r] / 1e6, names[c["timer"][r]]) for r in rows]
+
+
+def polls(trace: Trace) -> set[int]:
+    """Returns the numbers of the messages with which members poll a service, and of the answers.
+
+    A sign cannot tell, because the same request may also win an election. A poll is an exchange
+    with a service that a member's timer begins, and that changes nobody's role, leader or epoch.
+    """
+    c, names = trace._columns, trace._row_kinds
+    rows = _rows_of_kinds(trace, "timer", "deliver", "send", "view")
+    columns = (c[name][rows].tolist() for name in ("kind", "step", "node", "peer", "message"))
+    # An exchange is known by the step that begins it.
+    of_step: dict[int, int] = {}
+    of_message: dict[int, int] = {}
+    idle = set()
+    for kind, step, node, peer, message in zip(*columns, strict=True):
+        exchange = of_step.get(step, step)
+        if names[kind] == "deliver":
+            of_step[step] = of_message.get(message, step)
+        elif names[kind] == "timer" and node <= trace.nodes:
+            idle.add(exchange)
+        elif names[kind] == "send" and max(node, peer) > trace.nodes:
+            of_message.setdefault(message, exchange)
+        else:
+            idle.discard(exchange)
+    return {message for message, exchange in of_message.items() if exchange in idle}
+
+
 #: A tuple that describes a lost message: (send record, loss time, reason, arrival time, scheduled
 #: arrival time). Times are in ns. The arrival time is None if the message never reached the
 #: receiver.
@@ -559,9 +598,9 @@ def _remove_in_flight(sent: _Sent | None, arrived_ns: int) -> None:
         sent.due_ns.remove(due)
 
 
-def _lost_flights(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Flight]:
-    transits = [f.end_ms - f.sent_ms for f in found]
-    median_ms = float(np.median(transits)) if transits else 0.02 * max(end_ms, 1.0)
+def _lost_flights(trace: Trace, losses: list[_Loss], found: list[Flight]) -> list[Flight]:
+    transits = [f.end_ms - f.sent_ms for f in found if trace._step_at(f.end_ms) is None]
+    median_ms = float(np.median(transits)) if transits else 0.02 * max(trace.end_ms, 1.0)
     flights = []
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
@@ -570,6 +609,8 @@ def _lost_flights(losses: list[_Loss], found: list[Flight], end_ms: float) -> li
         # happens when the receiver crashes while the message is still in its queue.
         if arrived_ns is not None:
             end = arrived_ns / 1e6
+        elif trace._step_at(at) is not None:
+            end = at if at > sent else (at_ns + 0.6) / 1e6  # before the next step
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):
             end = due_ns / 1e6
             way = min(0.95, max(0.05, (at - sent) / (end - sent)))

@@ -222,7 +222,7 @@ def test_messages_in_flight_at_the_end_match_the_pending_ones() -> None:
 
 def test_a_space_time_diagram_has_axis_labels_a_caption_and_no_legend() -> None:
     trace = failover().trace
-    ax = trace.plot()
+    ax = trace.plot(zoom=False)
     render(ax)
     assert isinstance(ax, Axes)
     assert ax.get_xlabel() == "simulated time (ms)"
@@ -316,19 +316,20 @@ def test_the_title_reports_two_leaders() -> None:
 
 def test_zoom_gives_most_of_the_width_to_the_elections() -> None:
     trace = failover().trace
-    ax = trace.plot(zoom=True)
+    ax = trace.plot()
     bands = [band.get_window_extent() for band in artists(ax, "zoom")]
     assert 0.6 < sum(band.width for band in bands) / ax.bbox.width < 0.75
     stars = ax.transData.transform(artists(ax, "mark-leader")[0].get_offsets())
-    assert all(band.containsx(x) for band, (x, _) in zip(bands, stars, strict=True))
-    assert "time is stretched" in texts_of(ax)
-    assert trace.plot(zoom=True, end_ms=100).get_xscale() == "linear"  # no election yet
+    # The third band is for the heartbeat that tells the restarted node about the new term.
+    assert [sum(band.containsx(x) for x, _ in stars) for band in bands] == [1, 1, 0]
+    assert "time is stretched" in ax.get_xlabel()
+    assert trace.plot(end_ms=100).get_xscale() == "linear"  # no election yet
 
 
 def test_marks_are_placed_at_the_events_of_the_trace() -> None:
     trace = failover().trace
     frame = trace.to_frame()
-    ax = plot.plot_space_time(trace)
+    ax = plot.plot_space_time(trace, zoom=False)
     begins = frame[frame["kind"] == "leader"]
     stars = artists(ax, "mark-leader")[0].get_offsets()
     assert np.asarray(stars).tolist() == [
@@ -453,8 +454,8 @@ def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
     centres = [((p.x0 + p.x1) / 2, (p.y0 + p.y1) / 2) for p in places]
     gaps = [np.hypot(a[0] - b[0], a[1] - b[1]) for a, b in itertools.combinations(centres, 2)]
     assert min(gaps) > 5
-    busy = random_faults(el.Lease(4), 1).trace
-    assert 0 < len(artists(busy.plot(), "message-name")) <= 3  # a request, a grant and a refusal
+    busy = random_faults(el.Bully(16), 1).trace
+    assert 0 < len(artists(busy.plot(), "message-name")) <= len(busy.message_kinds)
 
 
 @pytest.mark.parametrize(

@@ -340,17 +340,14 @@ def test_a_window_after_the_end_of_the_run_is_refused(method: str) -> None:
 
 
 @pytest.mark.parametrize("seed", [1, 2])
-def test_zoom_frames_the_chosen_messages(seed: int) -> None:
+def test_zoom_stretches_the_chosen_messages(seed: int) -> None:
     cluster, kinds = el.Cluster(el.Raft(3), seed=seed), ["VoteRequest", "VoteReply"]
     cluster.run(until=1000)
     times = [row.time_ms for row in cluster.trace if row.message_kind in kinds]
-    left, right = cluster.trace.plot(ax=axes(), zoom=True, kinds=kinds).get_xlim()
-    assert left < times[0] < times[-1] < right < left + 1.5 * (times[-1] - times[0])
-
-
-def test_zoom_reaches_the_election_that_the_messages_begin() -> None:
-    trace = failover(el.ZkRecipe(3)).trace
-    assert trace.plot(ax=axes(), zoom=True, kinds=["WatchEvent"]).get_xlim()[1] == trace.end_ms
+    ax = cluster.trace.plot(ax=axes(), kinds=kinds)
+    left, right = ax.transData.transform([(times[0], 0), (times[-1], 0)])[:, 0]
+    assert right - left > ax.bbox.width / 3
+    assert ax.get_xlim() == (0, 1000)
 
 
 def test_a_title_counts_frequent_takeovers_although_leaders_overlap() -> None:

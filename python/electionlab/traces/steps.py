@@ -1,0 +1,115 @@
+"""Gives each step by hand a moment of its own, so that pictures can show the steps in order.
+
+Steps by hand take no time, but a picture places everything by its time. So it draws a copy of the
+trace in which these steps are a nanosecond apart, and its axis makes each such nanosecond wide.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from electionlab import _core
+from electionlab.model.topology import Topology
+from electionlab.traces.trace import Trace
+
+if TYPE_CHECKING:
+    from electionlab.cluster.cluster import Cluster
+
+#: The actions that do at once what would otherwise take time.
+SKIPS_TIME = ("deliver", "fire", "tick", "send")
+
+
+class Steps(NamedTuple):
+    """Steps that all happen at ``start_ms``, and are drawn between it and ``end_ms``.
+
+    ``numbers`` maps the moment at which a step is drawn to its number, as in ``Event.step``.
+    """
+
+    start_ms: float
+    end_ms: float
+    numbers: dict[float, int]
+
+
+class SpreadTrace(Trace):
+    """A trace whose columns have the steps by hand 1 ns apart. All other times are unchanged.
+
+    Attributes:
+        steps: The steps of each instant at which the run was steered, in order.
+    """
+
+    def __init__(self, trace: Trace) -> None:
+        vars(self).update(vars(trace))
+        self._original, self._spread = trace, dict(trace._columns)
+        self.steps: list[Steps] = []
+        if not (instants := _steered_instants(trace)):
+            return
+        c = trace._columns
+        times, end_ns = c["time_ns"].copy(), 0
+        for rows in instants:
+            start_ns = max(int(times[rows[0]]), end_ns)
+            numbers, places = np.unique(c["step"][rows], return_inverse=True)
+            times[rows] = start_ns + 1 + places
+            end_ns = start_ns + len(numbers) + 1
+            moments = {ns / 1e6: n for ns, n in enumerate(numbers.tolist(), start_ns + 1)}
+            self.steps.append(Steps(start_ns / 1e6, end_ns / 1e6, moments))
+        times = np.maximum.accumulate(times)
+        # The row of a delivery repeats when its message was sent, so that time has to move too.
+        other = c["other_ns"].copy()
+        sends, deliveries = (c["kind"] == trace._row_kinds.index(k) for k in ("send", "deliver"))
+        sent = dict(zip(c["message"][sends][::-1], times[sends][::-1], strict=True))
+        moved = [sent.get(message, -1) for message in c["message"][deliveries]]
+        other[deliveries] = np.maximum(other[deliveries], moved)
+        self._spread |= {"time_ns": times, "other_ns": other}
+
+    @property
+    def _columns(self) -> dict[str, npt.NDArray[Any]]:
+        return self._spread
+
+    @property
+    def end_ms(self) -> float:
+        """The end of the run, after its last step."""
+        return self.after_steps(self._original.end_ms)
+
+    @property
+    def topology(self) -> Topology:
+        """The topology of the original trace."""
+        return self._original.topology
+
+    def replay(self) -> Cluster:
+        """Replays the original trace."""
+        return self._original.replay()
+
+    def steps_at(self, at_ms: float) -> Steps | None:
+        """Returns the steps among which a moment lies, or None if time passes there."""
+        return next((s for s in self.steps if s.start_ms <= at_ms <= s.end_ms), None)
+
+    def after_steps(self, at_ms: float) -> float:
+        """Returns the moment at which all steps of an instant are over."""
+        return steps.end_ms if (steps := self.steps_at(at_ms)) else at_ms
+
+    def _step_at(self, at_ms: float) -> int | None:
+        steps = self.steps_at(at_ms)
+        taken = [n for moment, n in steps.numbers.items() if moment <= at_ms] if steps else []
+        return max(taken, default=None)
+
+
+def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:
+    """Returns the rows of each instant whose events only their order tells apart.
+
+    Faults alone, such as two crashes, are meant to be simultaneous, and the time after them shows
+    their effects. The rows of an instant begin with its first action.
+    """
+    c = trace._columns
+    times, is_action = c["time_ns"], c["kind"] == trace._row_kinds.index("action")
+    skips = np.isin(c["detail"], [_core.action_kinds.index(name) for name in SKIPS_TIME])
+    # No time follows the last instant, so the messages that an action sends there need room too.
+    sends = np.isin(c["step"], c["step"][(c["message"] >= 0) & (times / 1e6 == trace.end_ms)])
+    found = []
+    for at_ns in np.unique(times[is_action & (skips | sends | (trace.end_ms == 0))]):
+        rows = np.flatnonzero(times == at_ns)
+        if c["step"][rows[0]] != c["step"][rows[-1]]:
+            found.append(rows[is_action[rows].argmax() :])
+    return found

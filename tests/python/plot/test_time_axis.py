@@ -1,0 +1,146 @@
+"""Plots make room for steps by hand and for elections, and routine messages recede."""
+
+import random
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from PIL import Image
+
+import electionlab as el
+from electionlab.traces import timeline
+from electionlab.traces.steps import SpreadTrace
+from tests.python.plot.test_plot import arrows, artists, boxes, points, texts_of
+
+FAMILIES = [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkRecipe, el.Lease]
+
+
+def axes() -> Axes:
+    return Figure((10, 4)).subplots()
+
+
+def places(ax: Axes, times: Any) -> Any:
+    """Where some times are drawn, as fractions of the axis."""
+    return (ax.transData - ax.transAxes).transform([(at, 0) for at in times])[:, 0]
+
+
+def steered(before_ms: float = 0) -> tuple[el.Cluster, list[int]]:
+    """Returns a Bully election by hand, and the numbers of its steps."""
+    cluster = el.Cluster(el.Bully(3), initial_leader=3, seed=1)
+    cluster.run_for(before_ms)
+    events = [
+        cluster.crash(3),
+        cluster.start_election(1),
+        cluster.deliver("Election", 1, 2),
+        cluster.drop("Election", 1, 3),
+        cluster.deliver("Ok", 2, 1),
+        cluster.fire(2, "answer"),
+        cluster.deliver("Coordinator", 2, 1),
+    ]
+    return cluster, [event.step for event in events]
+
+
+def test_each_arrow_runs_from_the_step_that_sends_it_to_the_step_that_ends_it() -> None:
+    cluster, steps = steered()
+    ax = cluster.trace.plot(ax=axes())
+    assert [int(tick.get_text()) for tick in ax.get_xticklabels()] == steps
+    assert places(ax, ax.get_xticks()) == pytest.approx(np.arange(1, 8) / 8)
+    lines = [line[:, 0] for a in artists(ax, "message-lines") for line in a.get_segments()]
+    drawn = sorted(tuple(np.round(8 * places(ax, line), 1)) for line in lines)
+    in_flight = [(3, 3.3)]
+    assert drawn == sorted([(2, 3), (2, 4), (3, 5), (6, 7), *in_flight])
+    assert f"event {steps[-1]}" in ax.get_title(loc="left")
+    assert points(ax, "mark-timer") == 2
+
+
+@pytest.mark.parametrize("method", ["plot", "plot_roles", "plot_timeouts"])
+def test_steps_have_room_between_long_waits_and_the_axis_keeps_its_times(method: str) -> None:
+    cluster, _ = steered(1020)
+    cluster.run_for(3000)
+    ax = getattr(cluster.trace, method)(ax=axes())
+    assert ax.get_xlim() == (0, 4020)
+    (_, *first), (_, *second) = boxes(ax, "role-candidate")
+    times = [first[0], *second, first[1]]
+    assert times == pytest.approx([1020] * 4)
+    assert np.diff(places(ax, times)).min() > 0.04
+
+
+def test_a_time_range_includes_the_steps_at_its_ends() -> None:
+    trace = steered(20)[0].trace
+    for part in ({"start_ms": 20}, {"end_ms": 20}, {"start_ms": 20, "end_ms": 20}):
+        assert arrows(trace.plot(ax=axes(), **part), "lead") == 1
+
+
+def test_a_gif_shows_steps_one_after_another(tmp_path: Path) -> None:
+    with Image.open(steered()[0].trace.animate(tmp_path / "run.gif", seconds=0.8)) as gif:
+        assert gif.n_frames == 8
+
+
+@pytest.mark.parametrize("family", FAMILIES)
+def test_spreading_random_steps_keeps_the_fate_and_the_time_of_every_message(family: Any) -> None:
+    cluster, chance = el.Cluster(family(3), seed=1), random.Random(1)
+    cluster.run_for(1)
+    for _ in range(150):
+        flying = [p for p in cluster.pending if p.kind == "message"]
+        if flying and chance.random() < 0.8:
+            step = chance.choice([cluster.deliver] * 3 + [cluster.drop, cluster.duplicate])
+            step(chance.choice(flying))
+        else:
+            cluster.step()
+    spread = SpreadTrace(cluster.trace)
+    for real, drawn in zip(*map(timeline.messages, (cluster.trace, spread)), strict=True):
+        assert tuple(drawn) == pytest.approx(tuple(real), abs=1e-3, nan_ok=True)
+    assert all(f.sent_ms < f.end_ms for f in timeline.flights(spread))
+
+
+def test_simultaneous_faults_stay_simultaneous() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
+    cluster.crash(1)
+    cluster.crash(2)
+    cluster.run_for(100)
+    assert cluster.trace.plot_roles(ax=axes()).get_xscale() == "linear"
+
+
+@pytest.mark.parametrize("family", FAMILIES)
+def test_the_plain_plot_gives_an_election_in_a_long_run_room(family: Any) -> None:
+    cluster = el.Cluster(family(3), seed=1, initial_leader=3)
+    cluster.run_for(1000)
+    cluster.crash(3)
+    cluster.run_until_leader(agreed=True)
+    agreed = cluster.now
+    cluster.run_for(1000)
+    ax = cluster.trace.plot(ax=axes())
+    assert ax.get_xlim() == (0, cluster.now)
+    assert np.diff(places(ax, [agreed - 5, agreed])) > 0.02  # on an even axis, it is 0.002
+
+
+def test_routine_messages_are_left_out_before_an_election_is() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=3)
+    cluster.run_for(2000)
+    cluster.crash(3)
+    cluster.run_until_leader()
+    ax = cluster.trace.plot(ax=axes(), max_messages=20)
+    assert arrows(ax, "yes") == 1
+    assert "left out" in texts_of(ax)
+
+
+def test_only_the_polls_that_change_something_have_a_colour() -> None:
+    cluster = el.Cluster(el.Lease(3), seed=1)
+    cluster.run_for(1000)
+    ax = cluster.trace.plot(ax=axes())
+    assert [arrows(ax, sign) for sign in ("ask", "yes", "no")] == [3, 1, 2]
+
+
+@pytest.mark.parametrize("family", [el.Raft, el.Lease])
+@pytest.mark.parametrize("leader", [1, 3, 5])
+def test_a_stopped_message_ends_at_the_one_line_of_the_partition(family: Any, leader: int) -> None:
+    cluster = el.Cluster(family(5), seed=1, initial_leader=leader)
+    cluster.run(until=30)
+    cluster.isolate(leader)
+    cluster.run(until=400)
+    ax = cluster.trace.plot(ax=axes())
+    (line,) = artists(ax, "cut-line")[0].get_segments()
+    assert {round(y, 6) for _, y in artists(ax, "lost-cut")[0].get_offsets()} == {line[0, 1]}
