@@ -10,7 +10,8 @@ module.exports = [
     {
         // bundle.py defines these constants, which the plots use too.
         languageOptions: {
-            globals: { ...globals.browser, TERM_COLOURS: "readonly", TIMEOUTS: "readonly" },
+            globals: { ...globals.browser, TERM_COLOURS: "readonly", TIMEOUTS: "readonly",
+                SKIPS_TIME: "readonly" },
         },
         plugins: { import: importPlugin },
         rules: {

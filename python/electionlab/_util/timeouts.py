@@ -1,4 +1,4 @@
-"""Declares which timers are timeouts. The plots and the live page both draw these."""
+"""Declares which timers are timeouts, and which actions skip time, for plots and pages."""
 
 #: The timeouts of each built-in protocol that has timers, by the protocol's base name. A timeout
 #: ends a wait for other nodes. The remaining timers only pace a node's own work, such as its
@@ -28,3 +28,7 @@ TIMEOUTS: dict[str, tuple[str, ...]] = {
 #: In a run of the model checker, every message and timer is late by this many milliseconds, so
 #: that nothing happens unless a step of the run says so.
 NEVER_MS = 4e8
+
+#: The actions that do at once what would otherwise take time. Pictures draw the events of such an
+#: instant side by side.
+SKIPS_TIME = ("deliver", "fire", "tick", "send")

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple, cast, get_args
 
 from electionlab._util.palette import TERMS
-from electionlab._util.timeouts import TIMEOUTS
+from electionlab._util.timeouts import SKIPS_TIME, TIMEOUTS
 
 FOLDER = Path(__file__).parent / "web"
 #: The simulation engine, compiled to WebAssembly by ``dev/generate.sh wasm``.
@@ -25,9 +25,9 @@ ENGINE = FOLDER / "engine.wasm.gz"
 #: The JavaScript modules, in the order in which the page's script joins them. A module must come
 #: after those that it needs while it loads, such as the module of a base class.
 SCRIPTS = (
-    "elements", "about", "sources", "cells", "marks", "lanes", "layout", "animation", "sentences",
-    "standing", "simple_ring", "key", "simple", "ring", "space_time", "log", "inspector", "beside",
-    "menus", "page", "frame", "engine", "address", "saved",
+    "elements", "about", "sources", "cells", "marks", "lanes", "steps", "layout", "animation",
+    "sentences", "standing", "simple_ring", "key", "simple", "ring", "space_time", "log",
+    "inspector", "beside", "menus", "page", "frame", "engine", "address", "saved",
 )  # fmt: skip
 #: The files that only the widget and pages with their own data need, such as the playground.
 DATA_SCRIPTS = ("histogram", "controls", "playground", "homework", "article", "widget")
@@ -74,7 +74,8 @@ def script(*, with_data: bool = True) -> str:
     text = "\n".join(texts)
     lines = (line.lstrip() for line in text.split("\n"))
     code = "\n".join(line for line in lines if line and not line.startswith("//"))
-    return f"const TERM_COLOURS = {json.dumps(TERMS)}, TIMEOUTS = {json.dumps(TIMEOUTS)};\n{code}"
+    shared = {"TERM_COLOURS": TERMS, "TIMEOUTS": TIMEOUTS, "SKIPS_TIME": SKIPS_TIME}
+    return "".join(f"const {name} = {json.dumps(it)};\n" for name, it in shared.items()) + code
 
 
 def style() -> str:

@@ -12,14 +12,12 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.timeouts import SKIPS_TIME
 from electionlab.model.topology import Topology
 from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
-
-#: The actions that do at once what would otherwise take time.
-SKIPS_TIME = ("deliver", "fire", "tick", "send")
 
 
 class Steps(NamedTuple):

@@ -98,7 +98,7 @@ export class Address {
             at = undefined;
         }
         await frame.open(view, chapter, at ?? otherwise);
-        if (!about.by_hand && Math.abs(frame.view.t - at) > 1) {
+        if (!about.by_hand && Math.abs(frame.view.ms - at) > 1) {
             this.refuse(`at=${at}, because the page has not run that far`);
         }
         if (this.parts.has("play") && view === "simple") frame.view.play(!frame.view.quiet);
@@ -199,7 +199,7 @@ function addressOf(frame, settings) {
     if (view?.closed) return undefined;
     if (view?.state) parts.event = view.state.snapshot.event;
     else if (view?.ready && !view.acting) {
-        parts.at = Math.ceil(view.t * 1000) / 1000;
+        parts.at = Math.ceil(view.ms * 1000) / 1000;
         // In a long run, the event spares the page from loading all events before it.
         const { event } = view.animation.stateAt(view.t);
         const long = view.story ? event > source.givenEvents + 2 * STRIDE

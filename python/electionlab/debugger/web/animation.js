@@ -3,16 +3,19 @@
 //
 // Every frame is a function of the simulated time, so going back is exact. The animation has its
 // own clock, in seconds. It runs fast through silence and slowly through an election, and it leaves
-// enough time to read every sentence.
+// enough time to read every sentence. In a run with steps by hand, its times are moments; see
+// steps.js.
 
 import { configurationOf, isJoint, membershipOf, votersOf } from "./cells.js";
 import { FAR_MS, bisect, clip, patched } from "./elements.js";
 import { isRoutine, runsOut } from "./marks.js";
 import { sentencesOf } from "./sentences.js";
+import { Steps } from "./steps.js";
 
 // Seconds of animation per simulated millisecond, if a message takes TYPICAL_FLIGHT_MS to arrive.
 const PACE = { silence: 0.0135, routine: 0.045, election: 0.25 };
 const TYPICAL_FLIGHT_MS = 7.5;
+export const STEP_SECONDS = 1.2; // the least time for which a step by hand is played
 const MAX_WAIT = 15; // the most seconds between two sentences of a recorded run
 const readingTime = (text) => Math.max(2.5, 0.8 + text.split(/\s+/).length / 3.6);
 const LOST_AT = 0.42; // the share of its path that a message covers if the network loses it
@@ -24,6 +27,8 @@ export class RunAnimation {
         this.freeFrom = freeFrom; // the page generates its own sentences after this event
         this.states = [];
         this.rows = [];
+        this.recorded = { states: [], rows: [] }; // with the engine's times
+        this.steps = new Steps();
         this.complete = false;
     }
 
@@ -36,19 +41,22 @@ export class RunAnimation {
 
     // Appends the states after consecutive events. The first is complete, and the others are diffs.
     add({ states, rows, complete, ahead }) {
-        let state = this.states.pop() || null;
+        const { recorded } = this;
+        let state = recorded.states.pop() || null;
         states.forEach((given, i) => {
             state = i ? patched(state, given) : given;
-            this.states.push(state);
+            recorded.states.push(state);
         });
-        this.rows.push(...rows);
+        recorded.rows.push(...rows);
         this.until = state.now;
         // The state before an action has the action's time, but it begins with its own event.
-        const first = this.states[0].event;
-        for (const { step, time_ns: ns } of this.rows) {
-            const own = this.states[step - first];
-            if (own.now > ns / 1e6) this.states[step - first] = { ...own, now: ns / 1e6 };
+        const first = recorded.states[0].event;
+        for (const { step, time_ns: ns } of recorded.rows) {
+            const own = recorded.states[step - first];
+            if (own.now > ns / 1e6) recorded.states[step - first] = { ...own, now: ns / 1e6 };
         }
+        this.steps = this.findSteps();
+        Object.assign(this, this.steps.spread(recorded));
         this.complete = complete;
         this.ahead = ahead; // true if these events are a preview, which an action would change
         this.analyse();
@@ -56,10 +64,20 @@ export class RunAnimation {
         this.computePace();
     }
 
+    // A step gets the room of a typical flight. That room stays, so that no moment moves later.
+    findSteps() {
+        const { rows } = this.recorded, { all, room } = this.steps;
+        const actions = rows.filter((row) => row.action)
+            .map(({ step, time_ns: ns, action }) => ({ event: step, ms: ns / 1e6, action }));
+        return new Steps(actions, all.length ? room : typicalFlight(rows));
+    }
+
     // Discards everything after an event, because the user has changed the run there.
     cutAfter(event) {
-        while (this.states.length > 1 && this.last > event) this.states.pop();
-        this.rows = this.rows.filter((row) => row.step <= event);
+        for (const run of [this, this.recorded]) {
+            run.states = run.states.filter((state, i) => i === 0 || state.event <= event);
+            run.rows = run.rows.filter((row) => row.step <= event);
+        }
         this.bookmarks = this.bookmarks.filter((mark) => mark.event <= event);
         this.freeFrom = Math.min(this.freeFrom, event);
         this.complete = false;
@@ -77,7 +95,7 @@ export class RunAnimation {
         this.cuts = [];
         this.reads = [];
         this.waits = new Map(); // the longest duration of each timer on any node
-        const due = new Map(), sends = new Map(), flights = [];
+        const due = new Map(), sends = new Map();
         let before = null;
         for (const state of this.states) {
             if (String(state.cuts) !== String(before?.cuts ?? "")) {
@@ -93,10 +111,10 @@ export class RunAnimation {
                 if (node.epoch !== before?.nodes[n].epoch) this.asked[n].push(state.now);
                 this.recordReads(n, readsOf(node), readsOf(before?.nodes[n]), state.now);
                 for (const [timer, at] of Object.entries(node.timers)) {
-                    const key = `${n} ${timer}`;
-                    if (due.get(key) === at || at - state.now > FAR_MS) continue;
+                    const key = `${n} ${timer}`, wait = at - this.steps.msAt(state.now);
+                    if (due.get(key) === at || wait > FAR_MS) continue;
                     due.set(key, at);
-                    this.waits.set(timer, Math.max(this.waits.get(timer) || 0, at - state.now));
+                    this.waits.set(timer, Math.max(this.waits.get(timer) || 0, wait));
                 }
             }
             before = state;
@@ -105,10 +123,6 @@ export class RunAnimation {
             row.fields ??= {};
             const at = row.time_ns / 1e6;
             const { sign = "ask", label } = row;
-            const flight = row.other_ns / 1e6 - at;
-            if (row.kind === "send" && flight > 0 && flight < FAR_MS && flights.length < 400) {
-                flights.push(flight);
-            }
             if (row.kind === "send" && sign === "beat") this.beats[row.node].push(at);
             if (row.kind === "deliver" && sign !== "ask") {
                 this.heard[row.node].push({ at, from: row.peer, sign });
@@ -125,8 +139,7 @@ export class RunAnimation {
             }
         }
         this.outages = this.findOutages();
-        flights.sort((a, b) => a - b);
-        this.flight = flights.length ? flights[flights.length >> 1] : TYPICAL_FLIGHT_MS;
+        this.flight = this.steps.room || typicalFlight(this.rows);
     }
 
     // Returns the periods from a crash of the only leader to the event at which all agree on a new
@@ -168,7 +181,7 @@ export class RunAnimation {
         const since = roles[Math.max(bisect(roles.length, (i) => roles[i].at > t) - 1, 0)].at;
         const role = node.role === "down" && `start${n}` in state.pending ? "absent" : node.role;
         const timeout = this.timeoutOf(n, state);
-        const left = timeout ? clip((timeout.due - t) / timeout.total, 0, 1) : 0;
+        const left = timeout ? clip((timeout.due - this.steps.msAt(t)) / timeout.total, 0, 1) : 0;
         return { role, since, left, node, tally: this.tallyAt(n, node, since, t),
             membership: membershipOf(n, state, this.about) };
     }
@@ -194,6 +207,7 @@ export class RunAnimation {
         this.states.forEach((state, i) => {
             if (state.nodes[n] === this.states[i - 1]?.nodes[n]) return;
             const next = this.timeoutOf(n, state), { now } = state;
+            if (next) next.due = this.steps.momentOf(next.due);
             if (isSame(next?.due, running?.due)) return;
             if (running && !isSame(now, running.due)) running.to = Math.min(running.to, now);
             running = next && { ...next, from: now, to: Math.min(next.due, this.to + 1e-6) };
@@ -288,7 +302,8 @@ export class RunAnimation {
     // --- time ------------------------------------------------------------------------------------
 
     get to() {
-        const now = this.until ?? this.states.at(-1).now, last = this.sentences?.at(-1);
+        const now = this.steps.momentOf(this.until ?? this.states.at(-1).now);
+        const last = this.sentences?.at(-1);
         // When a run has ended, the animation continues until its last sentence has been shown.
         return this.complete && last ? Math.max(now, last.at + this.flight) : now;
     }
@@ -335,6 +350,9 @@ export class RunAnimation {
             fit(slot(at), gone, readingTime(text), most);
             fit(gone, end, 0, most);
         });
+        for (const { moment } of this.steps.all) {
+            fit(slot(moment - this.steps.room), slot(moment), STEP_SECONDS, Infinity);
+        }
         // Smooth the pace by slowing down the neighbours of slow parts. It then changes by at most
         // a factor of e in a third of a second.
         const soften = (i, beside) => {
@@ -375,6 +393,14 @@ export class RunAnimation {
         }
         return found.filter(({ from, to }) => to > from).sort((a, b) => a.from - b.from);
     }
+}
+
+// The median time that the first messages of a run are due to take.
+function typicalFlight(rows) {
+    const flights = rows.filter((row) => row.kind === "send")
+        .map((row) => row.other_ns / 1e6 - row.time_ns / 1e6)
+        .filter((flight) => flight > 0 && flight < FAR_MS).slice(0, 400).sort((a, b) => a - b);
+    return flights[flights.length >> 1] ?? TYPICAL_FLIGHT_MS;
 }
 
 // How much of a period has passed at the time t, from 0 to 1.

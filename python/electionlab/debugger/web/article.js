@@ -54,6 +54,11 @@ class Excerpt extends RunAnimation {
         return this.end;
     }
 
+    // An article's lanes and its text go by the simulated time alone.
+    findSteps() {
+        return this.steps;
+    }
+
     // A stale write gets the time of a sentence, because it would pass unnoticed among the others.
     computePace() {
         this.sentences = (this.writes ?? []).filter((write) => write.isStale)

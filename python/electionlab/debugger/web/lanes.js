@@ -17,11 +17,15 @@ export function ticksOf(from, to, width) {
 
 // Draws a node's timeouts, as `RunAnimation.timeoutsOf` returns them. The height is the time that
 // is left, so it falls, and jumps up when the timeout is reset. A dot marks where it runs out.
-export function drawTimeouts(timeouts, x, bottom, height) {
+export function drawTimeouts(timeouts, x, bottom, height, steps) {
+    const ms = (t) => steps?.msAt(t) ?? t, place = (t) => x(t).toFixed(2);
     const slopes = timeouts.map(({ from, to, due, total }) => {
-        const y = (t) => (bottom - height * clip((due - t) / total, 0, 1)).toFixed(2);
-        const [left, right] = [from, to].map((t) => x(t).toFixed(2));
-        return `M${left} ${bottom}V${y(from)}L${right} ${y(to)}V${bottom}z`;
+        const y = (t) => (bottom - height * clip((ms(due) - ms(t)) / total, 0, 1)).toFixed(2);
+        // The slope is level during steps by hand.
+        const corners = (steps?.all ?? []).flatMap(({ moment }) => [moment - steps.room, moment])
+            .filter((t) => t > from && t < to);
+        const slope = [...corners, to].map((t) => `L${place(t)} ${y(t)}`).join("");
+        return `M${place(from)} ${bottom}V${y(from)}${slope}V${bottom}z`;
     });
     return draw("g", { class: "el-timeouts" }, draw("path", { d: slopes.join("") }),
         ...timeouts.filter(({ to, due }) => to === due).map(({ due }) =>

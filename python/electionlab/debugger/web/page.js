@@ -1,6 +1,7 @@
 // The full view: every event, every field, every fault, and branches side by side.
 
 import { About } from "./about.js";
+import { STEP_SECONDS } from "./animation.js";
 import { BranchComparison } from "./beside.js";
 import { LogCells, newestConfiguration, quorumOf } from "./cells.js";
 import { SVG_NS, clear, clip, download, draw, make, ms, put, words } from "./elements.js";
@@ -115,6 +116,7 @@ export class Page {
         const broken = line.marks.filter((mark) => mark[3] === "violation");
         this.jumps = { leader: leaders, violation: broken };
         this.diagram.fit();
+        this.diagram.findSteps();
     }
 
     say(text, bad) {
@@ -188,12 +190,19 @@ export class Page {
         this.say("");
         this.renderBar();
         this.shown = this.state.snapshot.now;
-        let last = performance.now();
+        let last = performance.now(), stepped = -Infinity;
         const tick = async (now) => {
             if (!this.playing || this.closed) return;
             const target = this.shown + (Math.min(now - last, 100) / 1000) * this.speed;
             last = now;
-            if (!this.busy) {
+            const { event } = this.state.snapshot, step = this.diagram.steps.after(event);
+            if (step?.ms <= target) {
+                // Advancing to their time would take all steps by hand at once.
+                if (now - stepped >= 1000 * STEP_SECONDS) {
+                    stepped = now;
+                    await this.seek(step.event);
+                }
+            } else if (!this.busy) {
                 this.shown = target;
                 const { snapshot } = this.state;
                 const live = snapshot.event >= this.state.last;

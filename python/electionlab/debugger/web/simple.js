@@ -8,7 +8,7 @@ import { RunAnimation } from "./animation.js";
 import { LogCells } from "./cells.js";
 import { bisect, brief, clear, clip, draw, make, pendingIn, put } from "./elements.js";
 import { KeyPanel } from "./key.js";
-import { drawTimeouts, ticksOf } from "./lanes.js";
+import { drawTimeouts } from "./lanes.js";
 import { crossPath, widthOf } from "./marks.js";
 import { STATUS, SimpleRing } from "./simple_ring.js";
 import { showStanding } from "./standing.js";
@@ -56,6 +56,11 @@ export class SimpleView {
     set t(t) {
         this.seconds = this.animation.secondsAt(t);
         this.exact = { t, seconds: this.seconds };
+    }
+
+    // The simulated time. It falls behind `t` during steps by hand.
+    get ms() {
+        return this.animation.steps.msAt(this.t);
     }
 
     // Runs the reader's requests one after another, so that a slow device loses none of them.
@@ -203,7 +208,9 @@ export class SimpleView {
         this.cells?.root.remove();
         this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
         if (reply.snapshot.nodes[1].log) this.ring.svg.after(this.cells.root);
-        this.t = clip(wanted, this.animation.from, this.animation.to);
+        const event = moment === undefined ? now : reply.snapshot.event;
+        this.t = clip(this.animation.steps.momentOf(wanted, event),
+            this.animation.from, this.animation.to);
         this.ready = true;
         this.play(moment === undefined && !this.quiet);
         this.tick(turn);
@@ -399,10 +406,10 @@ export class SimpleView {
 
     async apply(action) {
         if (this.source.readOnly) return;
-        const { animation, t } = this, { event } = animation.stateAt(t);
+        const { animation, t, ms } = this, { event } = animation.stateAt(t);
         const before = { event, t, bookmarks: animation.bookmarks, freeFrom: animation.freeFrom };
         const replaces = this.source.ownActions?.some(([after]) => after >= event);
-        const done = await this.change({ do: "act", event, at_ms: t, actions: [action] }, before);
+        const done = await this.change({ do: "act", event, at_ms: ms, actions: [action] }, before);
         if (!done) return;
         this.undone.push({ ...before, replaces });
         this.play(true);
@@ -426,7 +433,8 @@ export class SimpleView {
             if (request.do === "undo") Object.assign(animation, { bookmarks, freeFrom });
             await this.load(event);
             // The engine rounds the time of an action to nanoseconds.
-            this.t = request.do === "act" ? reply.snapshot.now : t;
+            this.t = request.do === "act"
+                ? animation.steps.momentOf(reply.snapshot.now, reply.snapshot.event) : t;
         }
         return !reply.error;
     }
@@ -434,10 +442,10 @@ export class SimpleView {
     more() {
         return this.enqueue(async () => {
             this.play(false);
-            const { t } = this, { event } = this.animation.stateAt(t);
-            const { branch, last } = await this.source.ask({ do: "seek", event, at_ms: t });
+            const { t, ms } = this, { event } = this.animation.stateAt(t);
+            const { branch, last } = await this.source.ask({ do: "seek", event, at_ms: ms });
             this.frame.beforeMore = { branch, last, undone: this.undone };
-            await this.frame.open("full", this.chapter, t);
+            await this.frame.open("full", this.chapter, ms);
         });
     }
 
@@ -463,7 +471,7 @@ export class SimpleView {
 
     render() {
         if (!this.ready || this.acting || this.closed) return;
-        const { animation, seconds, t } = this;
+        const { animation, seconds, t, ms } = this;
         this.renderWords();
         const [words] = this.nextStep(), { clientWidth: wide, clientHeight: high } = this.line;
         if (this.main.textContent !== words) this.main.textContent = words;
@@ -480,8 +488,9 @@ export class SimpleView {
         this.head.style.left = `${share}%`;
         this.tenures.style.clipPath = `inset(-9px ${100 - share}% -9px 0)`;
         this.slider.value = 10 * share;
-        this.slider.setAttribute("aria-valuetext", `${t.toFixed(0)} ms`);
-        this.clock.textContent = t < 9999.5 ? `${t.toFixed(0)} ms` : `${(t / 1000).toFixed(1)} s`;
+        this.slider.setAttribute("aria-valuetext", `${ms.toFixed(0)} ms`);
+        this.clock.textContent =
+            ms < 9999.5 ? `${ms.toFixed(0)} ms` : `${(ms / 1000).toFixed(1)} s`;
         this.drawLanes(wide, high);
         for (const { bar, left, right, word } of this.periods) {
             const room = (Math.min(right, share / 100) - left) * wide;
@@ -564,7 +573,8 @@ export class SimpleView {
             return { bar, left, right, word: hasWords ? STATUS[role] : "" };
         }));
         const timeouts = lanes.map((n) => put(
-            drawTimeouts(animation.timeoutsOf(n), x, y(n, 1), 0.88 * high), { "data-lane": n }, []));
+            drawTimeouts(animation.timeoutsOf(n), x, y(n, 1), 0.88 * high, animation.steps),
+            { "data-lane": n }, []));
         // A crash that is too short for a bar gets a cross.
         const restarts = animation.restarts()
             .filter(({ node, from, at }) => lanes.includes(node) && x(at) - x(from) < 3)
@@ -573,7 +583,7 @@ export class SimpleView {
         clear(this.tenures, ...this.periods.map(({ bar }) => bar),
             draw("svg", { width, height, "aria-hidden": true }, ...timeouts, ...restarts));
         const { from } = animation;
-        clear(this.ticks, ...ticksOf(from, from + axis, width).map(([t, text]) => {
+        clear(this.ticks, ...animation.steps.ticks(from, from + axis, width).map(([t, text]) => {
             const tick = make("span", { text });
             tick.style.left = `${x(t)}px`;
             return tick;

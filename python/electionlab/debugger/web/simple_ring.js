@@ -204,14 +204,16 @@ export class SimpleRing {
             parts.halo.setAttribute("aria-label", `${said[0]}: ${action}`);
         }
         if (parts.verb.textContent !== verb) parts.verb.textContent = verb;
-        if (box) return box.draw(values, STATUS[role], t);
+        const ms = animation.steps.msAt(t);
+        if (box) return box.draw(values, STATUS[role], ms);
 
         const fresh = (s - animation.secondsAt(state.since)) / 0.45;
         const swell = state.since > animation.from && fresh < 1 ? 5 * Math.sin(Math.PI * fresh) : 0;
         parts.body.setAttribute("r", NODE.body + swell);
         // The ring shows a lease if the node has one. The timers of a service's clients say little.
         const lease = values.find(runsOut), radius = tally ? NODE.outer : NODE.timer;
-        const left = lease ? shareLeft(lease, t) : about.quorum_kind === "service" ? 0 : state.left;
+        const left = lease ? shareLeft(lease, ms)
+            : about.quorum_kind === "service" ? 0 : state.left;
         parts.track.setAttribute("r", lease || left > 0 ? radius : 0);
         put(parts.timer, { class: lease ? "el-timer el-lease" : "el-timer",
             d: arc(radius, 0, left) }, []);

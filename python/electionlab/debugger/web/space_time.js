@@ -1,15 +1,17 @@
 // The space-time diagram, in which bars show roles and arrows show messages.
 
 import { bisect, clear, clip, draw, make } from "./elements.js";
-import { drawLossInLanes, laneOfWall, ticksOf } from "./lanes.js";
+import { drawLossInLanes, laneOfWall } from "./lanes.js";
 import { crossPath, drawSign, isRoutine } from "./marks.js";
 import { Pane, arrowPath, overlap, timeLeft } from "./ring.js";
+import { Steps } from "./steps.js";
 
 const LANE_NAME_LENGTH = 12;
 const MAX_ARROWS = 1500;
 const MAX_CHUNKS = 24;
 const MAX_LABELS = 80;
 const WINDOW_PIXELS = 1200; // a narrower diagram shows less time, so that its labels still fit
+const STEPS_PER_WINDOW = 18;
 const SIGN_SCALE = 0.75;
 // The marks of actions on a node, in a box from -5 to 5.
 const ACTION_MARKS = {
@@ -53,6 +55,27 @@ export class Diagram extends Pane {
         this.windowMs = clip([5, 2, 1].find((k) => k * power <= ideal) * power, 10, 1e6);
     }
 
+    // The diagram goes by moments. A step keeps its room once the user zooms, so it is zoomed too.
+    findSteps() {
+        const actions = this.state.timeline.marks.filter((mark) => mark[4])
+            .map(([event, ms, , , action]) => ({ event, ms, action }));
+        this.steps = new Steps(actions,
+            this.zoomed ? this.steps.room : this.windowMs / STEPS_PER_WINDOW);
+    }
+
+    get now() {
+        return this.steps.momentOf(this.page.shown, this.state.snapshot.event);
+    }
+
+    // The moment of a mark or of the start of a chunk.
+    momentOf([event, ms]) {
+        return this.steps.momentOf(ms, event);
+    }
+
+    momentOfRow(row) {
+        return this.steps.momentOf(row.time_ns / 1e6, row.step);
+    }
+
     zoom(factor) {
         this.zoomed = true;
         this.windowMs = clip(this.windowMs * factor, 1, 1e7);
@@ -68,7 +91,7 @@ export class Diagram extends Pane {
         const lane = clip((room - top - bottom) / actors, 4, 80);
         const height = Math.floor(top + actors * lane + bottom), base = height - bottom;
         const span = (this.windowMs * width) / (WINDOW_PIXELS * large);
-        const now = this.page.shown, t0 = Math.max(now - 0.72 * span, 0), t1 = t0 + span;
+        const { now } = this, t0 = Math.max(now - 0.72 * span, 0), t1 = t0 + span;
         const names = this.about.labels.map((_, i) => this.about.laneName(i + 1, LANE_NAME_LENGTH));
         const nameSize = clip(lane * 0.8, 9, 14) * large;
         const margin = Math.max(30 * large,
@@ -93,7 +116,7 @@ export class Diagram extends Pane {
             arrows.append(draw("rect", { class: "el-later", x: x(now), width, height }));
         }
         bars.append(draw("path", { class: "el-now", d: `M${x(now)} 0V${base + 4}` }));
-        for (const [t, text] of ticksOf(t0, t1, (width - margin) / large)) {
+        for (const [t, text] of this.steps.ticks(t0, t1, (width - margin) / large)) {
             svg.append(draw("path", { class: "el-tick", d: `M${x(t)} ${base}v4` }),
                 draw("text", { class: "el-axis", x: x(t), y: height - 4, "text-anchor": "middle",
                     text }));
@@ -114,22 +137,26 @@ export class Diagram extends Pane {
 
     seekTime(t) {
         const { starts } = this.state.timeline;
-        const chunk = Math.max(bisect(starts.length, (i) => starts[i][1] > t) - 1, 0);
+        const chunk = Math.max(bisect(starts.length, (i) => this.momentOf(starts[i]) > t) - 1, 0);
         const kept = this.page.log.chunks.get(chunk);
         let event = starts.length ? starts[chunk][0] : 0;
-        for (const row of kept?.rows || []) if (row.time_ns / 1e6 <= t) event = row.step;
+        for (const row of kept?.rows || []) if (this.momentOfRow(row) <= t) event = row.step;
         return this.page.seek(event);
     }
 
     paintBars(group, words, { t0, t1, x, y, large, half, taken }) {
-        const end = Math.max(this.state.timeline.starts.length ? this.endMs() : 0, this.page.shown);
+        const { steps } = this, last = this.state.timeline.starts.length ? this.endMs() : 0;
+        const at = (view) => view && steps.momentOf(view.ms, view.event);
+        // The roles after a last step by hand need room too.
+        const rest = steps.after(this.state.last - 1) ? steps.room : 0;
+        const end = Math.max(steps.momentOf(last) + rest, this.now);
         const { epoch_word: word, quorum_kind: kind } = this.about;
         for (let n = 1; n <= this.about.actors; n++) {
             const views = this.views[n];
-            for (let i = Math.max(bisect(views.length, (k) => views[k].ms > t0) - 1, 0);
-                i < views.length && views[i].ms <= t1; i++) {
-                const { role, epoch } = views[i], left = x(Math.max(views[i].ms, t0));
-                const wide = x(Math.min(views[i + 1]?.ms ?? end, t1)) - left;
+            for (let i = Math.max(bisect(views.length, (k) => at(views[k]) > t0) - 1, 0);
+                i < views.length && at(views[i]) <= t1; i++) {
+                const { role, epoch } = views[i], left = x(Math.max(at(views[i]), t0));
+                const wide = x(Math.min(at(views[i + 1]) ?? end, t1)) - left;
                 if (wide < 0) continue;
                 const thick = role === "down" ? 0.01 : half;
                 group.append(draw("rect", { class: `el-span el-span-${role}`, x: left,
@@ -160,21 +187,26 @@ export class Diagram extends Pane {
     // Returns the messages between t0 and t1, or null if they are too many to load.
     messagesIn(t0, t1) {
         const { timeline: { starts, rows: total }, snapshot, last } = this.state;
-        const size = this.about.chunk, now = this.page.shown, found = [], sentAt = new Map();
-        const from = Math.max(bisect(starts.length, (i) => starts[i][1] >= t0) - 1, 0);
-        const to = bisect(starts.length, (i) => starts[i][1] > t1 + 0.25 * this.windowMs);
+        const size = this.about.chunk, { now } = this, found = [], sends = new Map();
+        const sentAt = (message, ms) => this.steps.momentOf(ms, sends.get(message)?.step ?? 0);
+        const from = Math.max(bisect(starts.length, (i) => this.momentOf(starts[i]) >= t0) - 1, 0);
+        const to = bisect(starts.length,
+            (i) => this.momentOf(starts[i]) > t1 + 0.25 * this.windowMs);
         if (to - from > MAX_CHUNKS) return null;
         for (const [, row] of this.page.log.rowsIn(from * size, Math.min(to * size, total))) {
-            if (row.kind === "send") sentAt.set(row.message, row.time_ns);
+            if (row.kind === "send") sends.set(row.message, row);
             if (!["deliver", "drop"].includes(row.kind) || !row.peer) continue;
             if (row.message === undefined) continue;
-            const { time_ns: at, other_ns: sent = sentAt.get(row.message) ?? at } = row;
-            found.push({ ...row, at: at / 1e6, sent: sent / 1e6, isCut: row.reason === "cut" });
+            const sent = row.other_ns ?? (sends.get(row.message) ?? row).time_ns;
+            found.push({ ...row, at: this.momentOfRow(row), sent: sentAt(row.message, sent / 1e6),
+                isCut: row.reason === "cut" });
         }
         for (const p of snapshot.event < last ? [] : Object.values(snapshot.pending)) {
             if (p.kind !== "message") continue;
-            const sent = p.sent ?? now, far = timeLeft(p.at, now) === null;
-            found.push({ ...p, sent, at: far ? Math.max(now, sent) + 0.12 * (t1 - t0) : p.at,
+            const sent = p.sent === null ? now : sentAt(p.message, p.sent);
+            const far = timeLeft(p.at, now) === null;
+            found.push({ ...p, sent,
+                at: far ? Math.max(now, sent) + 0.12 * (t1 - t0) : this.steps.momentOf(p.at),
                 isCut: snapshot.cuts.includes(`${p.peer} ${p.node}`) });
         }
         return found.filter(({ sent, at }) => at >= t0 && sent <= t1);
@@ -234,8 +266,9 @@ export class Diagram extends Pane {
 
     paintMarks(group, { t0, t1, x, y, lane, base }) {
         const { marks } = this.state.timeline, size = clip(lane / 24, 0.6, 1.2);
-        const first = bisect(marks.length, (k) => marks[k][1] >= t0);
-        for (const [event, at, node, kind, action] of marks.slice(first, first + 400)) {
+        const first = bisect(marks.length, (k) => this.momentOf(marks[k]) >= t0);
+        for (const [event, ms, node, kind, action] of marks.slice(first, first + 400)) {
+            const at = this.steps.momentOf(ms, event);
             if (at > t1) break;
             const add = (name, d, down, scale = 1) => group.append(draw("path", { class: name, d,
                 transform: `translate(${x(at)} ${down}) scale(${scale})` },

@@ -1,0 +1,50 @@
+"""Both views of a saved page show steps by hand in their order, while the clock stands still."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.browser.pages import Watched
+from tests.browser.views import caption, expect_event, expect_role, expect_text, play_until
+from tests.python.plot.test_time_axis import steered
+
+
+@pytest.mark.parametrize("at_ms", [0, 20])
+def test_the_simple_view_plays_the_steps_and_acts_between_them(
+    browser: Any, tmp_path: Path, at_ms: int
+) -> None:
+    cluster, steps = steered(at_ms)
+    cluster.trace.to_html(path := tmp_path / "run.html")
+    with Watched(browser, paused_clock=True) as watched:
+        page = watched.page
+        page.goto(path.as_uri())
+        for text in ("Node 3 crashes", "Node 1 hears no leader", "answers OK"):
+            play_until(page, text)
+            assert page.inner_text(".el-clock") == f"{at_ms} ms"
+        page.click(".el-more")
+        expect_event(page, steps[2])
+        page.click(".el-less")
+        assert "answers OK" in caption(page)
+        page.click("[data-node='2'] .el-halo", force=True)
+        expect_role(page, 2, "crashed")
+        page.click(".el-more")
+        expect_text(page, ".el-time", f"event {steps[3]} of {steps[3]} {at_ms}.000 ms")
+
+
+def test_the_full_view_draws_and_plays_the_steps_in_order(browser: Any, tmp_path: Path) -> None:
+    cluster, steps = steered()
+    cluster.trace.to_html(path := tmp_path / "run.html", view="full", opens_at=steps[0])
+    with Watched(browser, paused_clock=True) as watched:
+        page = watched.page
+        page.goto(path.as_uri())
+        expect_event(page, steps[0])
+        page.click(".el-play")
+        for step, wait_ms in zip(steps[1:], (600, 1200, 1200), strict=False):
+            page.clock.run_for(wait_ms)
+            expect_event(page, step)
+        lefts = page.locator(".el-deliver-arrow").evaluate_all(
+            "(arrows) => arrows.map((arrow) => arrow.getBBox().x)"
+        )
+        assert len(lefts) == 3
+        assert lefts[0] + 30 < lefts[1] < lefts[2] - 30
