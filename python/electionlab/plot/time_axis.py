@@ -106,7 +106,7 @@ class TimeAxis:
         if self.factor == 1 and not self.steps:
             return
         ax.set_xscale("function", functions=(self.place, self.time))
-        numbers = [(at, str(n)) for s in self.steps for at, n in s.numbers.items()]
+        numbers = [(at, str(n)) for s in self.steps for at, n in s.numbers]
         if not self.takes_time:
             ax.set_xticks(*self._fitting(ax, numbers))
             return

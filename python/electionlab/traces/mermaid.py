@@ -13,6 +13,7 @@ from electionlab._util.untrusted import shown
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.traces import timeline
 from electionlab.traces.read_only import fields_in_words
+from electionlab.traces.steps import SpreadTrace
 from electionlab.traces.trace import Trace
 
 #: A line of the diagram, with the time in ms and the index of the trace row by which it is sorted.
@@ -30,12 +31,13 @@ def sequence_diagram(
     max_messages: int,
 ) -> str:
     """Returns the text of the diagram; see `electionlab.Trace.to_mermaid`."""
+    trace = SpreadTrace(trace)
     start = 0.0 if start_ms is None else milliseconds("start_ms", start_ms)
-    end = math.inf if end_ms is None else milliseconds("end_ms", end_ms)
+    end = math.inf if end_ms is None else trace.after_steps(milliseconds("end_ms", end_ms))
     if end <= start:
         raise ValueError(f"end_ms={end_ms!r}: must be later than start_ms={start!r}")
     if start > trace.end_ms:
-        raise ValueError(f"start_ms={start_ms!r}: the run ends at {trace.end_ms:g} ms")
+        raise ValueError(f"start_ms={start_ms!r}: the run ends at {round(trace.end_ms, 3):g} ms")
     whole_number("max_messages", max_messages, 0)
     everyone = f"n1,n{trace.actors}" if trace.actors > 1 else "n1"
     sent = [m for m in timeline.messages(trace, kinds) if start <= m.sent_ms <= end]

@@ -6,6 +6,7 @@ trace in which these steps are a nanosecond apart, and its axis makes each such 
 
 from __future__ import annotations
 
+import bisect
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
@@ -23,12 +24,12 @@ if TYPE_CHECKING:
 class Steps(NamedTuple):
     """Steps that all happen at ``start_ms``, and are drawn between it and ``end_ms``.
 
-    ``numbers`` maps the moment at which a step is drawn to its number, as in ``Event.step``.
+    ``numbers`` has the moment at which each step is drawn, and its number, as in ``Event.step``.
     """
 
     start_ms: float
     end_ms: float
-    numbers: dict[float, int]
+    numbers: list[tuple[float, int]]
 
 
 class SpreadTrace(Trace):
@@ -51,7 +52,7 @@ class SpreadTrace(Trace):
             numbers, places = np.unique(c["step"][rows], return_inverse=True)
             times[rows] = start_ns + 1 + places
             end_ns = start_ns + len(numbers) + 1
-            moments = {ns / 1e6: n for ns, n in enumerate(numbers.tolist(), start_ns + 1)}
+            moments = [(ns / 1e6, n) for ns, n in enumerate(numbers.tolist(), start_ns + 1)]
             self.steps.append(Steps(start_ns / 1e6, end_ns / 1e6, moments))
         times = np.maximum.accumulate(times)
         # The row of a delivery repeats when its message was sent, so that time has to move too.
@@ -82,16 +83,17 @@ class SpreadTrace(Trace):
 
     def steps_at(self, at_ms: float) -> Steps | None:
         """Returns the steps among which a moment lies, or None if time passes there."""
-        return next((s for s in self.steps if s.start_ms <= at_ms <= s.end_ms), None)
+        begun = bisect.bisect_right(self.steps, at_ms, key=lambda steps: steps.start_ms)
+        return self.steps[begun - 1] if begun and at_ms <= self.steps[begun - 1].end_ms else None
 
     def after_steps(self, at_ms: float) -> float:
         """Returns the moment at which all steps of an instant are over."""
         return steps.end_ms if (steps := self.steps_at(at_ms)) else at_ms
 
     def _step_at(self, at_ms: float) -> int | None:
-        steps = self.steps_at(at_ms)
-        taken = [n for moment, n in steps.numbers.items() if moment <= at_ms] if steps else []
-        return max(taken, default=None)
+        numbers = steps.numbers if (steps := self.steps_at(at_ms)) else []
+        taken = bisect.bisect_right(numbers, at_ms, key=lambda step: step[0])
+        return numbers[taken - 1][1] if taken else None
 
 
 def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:

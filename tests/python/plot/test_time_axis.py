@@ -96,6 +96,15 @@ def test_spreading_random_steps_keeps_the_fate_and_the_time_of_every_message(fam
     assert all(f.sent_ms < f.end_ms for f in timeline.flights(spread))
 
 
+def test_a_sequence_diagram_has_a_partition_that_begins_and_ends_between_steps() -> None:
+    cluster, _ = steered()
+    cluster.isolate(1)
+    cluster.start_election(1)
+    cluster.heal()
+    text = cluster.trace.to_mermaid()
+    assert text.index("partition") < text.index("lost, cut") < text.index("healed")
+
+
 def test_simultaneous_faults_stay_simultaneous() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
     cluster.crash(1)
