@@ -44,14 +44,18 @@ Value exact(const Value& value) {
     });
 }
 
-// Returns the size of a majority of the voters, or 0 if the protocol has other quorums.
-std::int64_t majority_of(const Cluster& cluster) {
-    std::size_t voters = 0;
+// Returns the number of voters, or 0 if the quorums are not their majorities.
+std::int64_t count_voters(const Cluster& cluster) {
+    std::int64_t voters = 0;
     for (NodeId node = 1; node <= cluster.members(); ++node) {
         voters += cluster.quorums().is_voter(node, {}) ? 1 : 0;
     }
-    const bool counts = cluster.quorums().kind() == QuorumKind::majority;
-    return static_cast<std::int64_t>(counts ? quorum_size(voters) : 0);
+    return cluster.quorums().kind() == QuorumKind::majority ? voters : 0;
+}
+
+std::int64_t majority_of(std::int64_t voters) {
+    return voters > 0 ? static_cast<std::int64_t>(quorum_size(static_cast<std::size_t>(voters)))
+                      : 0;
 }
 
 void add_label(Dict& to, const MessageLabel& label) {
@@ -65,7 +69,7 @@ std::string epoch_of(const Trace& trace, const TraceRow& row) {
 
 // Does the work of `shown_of`. The caller has already fetched `fields`, which is `cluster.node`.
 EL_SMALL Dict shown_with(const Cluster& cluster, NodeId node, const Value& fields,
-                         const Value& options, std::int64_t quorum) {
+                         const Value& options, std::int64_t voters) {
     // A lookup finds the first entry of a name, so the node's own options override the cluster's.
     Dict all_options;
     for (const Value* given : {&fields["options"], &options}) {
@@ -76,7 +80,8 @@ EL_SMALL Dict shown_with(const Cluster& cluster, NodeId node, const Value& field
     Dict parts{{"options", std::move(all_options)},
                {"timers", fields["timers_due_ms"]},
                {"members", std::int64_t{cluster.members()}},
-               {"quorum", quorum}};
+               {"voters", voters},
+               {"quorum", majority_of(voters)}};
     for (const char* name : {"node", "kind", "role", "leader", "epoch", "disk", "memory"}) {
         parts.emplace_back(name, fields[name]);
     }
@@ -108,7 +113,7 @@ EL_SMALL Value with_ballots(const Cluster& cluster, const Value& log) {
     return entries;
 }
 
-Value node_of(const Cluster& cluster, NodeId node, const Value& options, std::int64_t quorum) {
+Value node_of(const Cluster& cluster, NodeId node, const Value& options, std::int64_t voters) {
     const Value with_ids = cluster.node(node), fields = exact(cluster.labels().labelled(with_ids));
     const Value &disk = fields["disk"], &memory = fields["memory"];
     List unsaved;
@@ -125,7 +130,7 @@ Value node_of(const Cluster& cluster, NodeId node, const Value& options, std::in
                 {"log", with_ballots(cluster, fields["log"])},
                 {"unsaved", std::move(unsaved)},
                 {"timers", fields["timers_due_ms"]}};
-    for (auto& entry : shown_with(cluster, node, with_ids, options, quorum)) {
+    for (auto& entry : shown_with(cluster, node, with_ids, options, voters)) {
         result.push_back(std::move(entry));
     }
     if (!fields["options"].keys().empty()) {
@@ -199,7 +204,7 @@ Value::Dict about(const Cluster& cluster) {
             {"labels", std::move(labels)},
             {"topology", cluster.topology().to_value(cluster.members())},
             {"seed", std::to_string(cluster.config().seed)},
-            {"quorum", protocol.about.majority ? majority_of(cluster) : 0},
+            {"quorum", protocol.about.majority ? majority_of(count_voters(cluster)) : 0},
             {"quorum_kind", enum_name(quorums.kind())},
             {"voters", std::move(voters)},
             {"timers", List(protocol.timers.begin(), protocol.timers.end())},
@@ -216,7 +221,7 @@ Value with_large_labels(const Value& request, const NodeLabels& labels) {
 }
 
 Value::Dict shown_of(const Cluster& cluster, NodeId node) {
-    return shown_with(cluster, node, cluster.node(node), cluster.options(), majority_of(cluster));
+    return shown_with(cluster, node, cluster.node(node), cluster.options(), count_voters(cluster));
 }
 
 MessageLabel label_of_row(const Trace& trace, const TraceRow& row) {
@@ -228,11 +233,11 @@ MessageLabel label_of_row(const Trace& trace, const TraceRow& row) {
 
 Value snapshot(Cluster& cluster) {
     const Value options = cluster.options();
-    const std::int64_t quorum = majority_of(cluster);
+    const std::int64_t voters = count_voters(cluster);
     Dict nodes;
     List cuts;
     for (NodeId a = 1; a <= cluster.actors(); ++a) {
-        nodes.emplace_back(std::to_string(a), node_of(cluster, a, options, quorum));
+        nodes.emplace_back(std::to_string(a), node_of(cluster, a, options, voters));
         for (NodeId b = 1; b <= cluster.actors(); ++b) {
             if (a != b && cluster.is_cut(a, b)) {
                 cuts.emplace_back(std::to_string(a) + " " + std::to_string(b));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "electionlab/core/inlining.h"
+#include "electionlab/core/quorum.h"
 #include "electionlab/node/protocol.h"
 
 namespace electionlab {
@@ -141,11 +142,14 @@ EL_SMALL void ShownNode::add_queue(std::string_view name, const std::vector<Queu
         {"name", name}, {"text", items.empty() ? "–" : text}, {"items", std::move(shown)}});
 }
 
-EL_SMALL void ShownNode::add_votes(std::string_view name, std::int64_t count, std::int64_t needed,
+EL_SMALL void ShownNode::add_votes(std::string_view name, std::int64_t count, std::int64_t voters,
                                    NodeId candidate) {
     if (count > 0) {
-        add(name, std::to_string(count) + (needed > 0 ? " of " + std::to_string(needed) : ""));
-        votes = Value::Dict{{"count", count}, {"needed", needed}, {"for", candidate}};
+        add(name, std::to_string(count) + (voters > 0 ? " of " + std::to_string(voters) : ""));
+        const auto needed = static_cast<std::int64_t>(
+            voters > 0 ? quorum_size(static_cast<std::size_t>(voters)) : 0);
+        votes = Value::Dict{
+            {"count", count}, {"voters", voters}, {"needed", needed}, {"for", candidate}};
     }
 }
 

@@ -114,8 +114,8 @@ struct QueueItem {
 /// A node that is being drawn. `Display::compute` reads `state` and adds values.
 struct ShownNode {
     /// Has the fields "node", "kind", "role", "leader", "epoch", "disk", "memory", "options",
-    /// "timers" (the simulated times in ms at which they expire), "members", and "quorum" (the size
-    /// of a majority, or 0 if the protocol has other quorums).
+    /// "timers" (the simulated times in ms at which they expire), "members", "voters" and "quorum"
+    /// (the size of their majority). The last two are 0 if the protocol has other quorums.
     ShownField state;
     /// Add this to a reading of the node's monotonic clock to get the simulated time.
     double clock_offset_ms = 0;
@@ -128,9 +128,9 @@ struct ShownNode {
     [[nodiscard]] bool is_up() const;
     void add(std::string_view name, std::string text, std::optional<Countdown> countdown = {});
     void add_queue(std::string_view name, const std::vector<QueueItem>& items);
-    /// Adds a value such as "2 of 3", unless `count` is 0. `needed` is 0 if a quorum is not a
-    /// count.
-    void add_votes(std::string_view name, std::int64_t count, std::int64_t needed,
+    /// Adds a value such as "2 of 3", unless `count` is 0. `voters` is 0 if a quorum is not
+    /// their majority.
+    void add_votes(std::string_view name, std::int64_t count, std::int64_t voters,
                    NodeId candidate);
 };
 

@@ -70,9 +70,8 @@ def values_of(cluster: Cluster, node: Label) -> list[dict[str, Any]]:
     votes, found = shown["votes"], []
     for value in shown["values"]:
         line = f"{value['name']} {value['text']}"
-        if votes and value["text"] == f"{votes['count']} of {votes['needed']}":
-            voters = sum(map(cluster.is_voter, cluster.labels[: cluster.protocol.nodes]))
-            line = f"{votes['count']} of {voters} {value['name']}"
+        if votes and value["text"] == f"{votes['count']} of {votes['voters']}":
+            line = f"{value['text']} {value['name']}"
         found.append({**value, "line": line})
     return found
 

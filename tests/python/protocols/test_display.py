@@ -59,9 +59,14 @@ def test_raft_counts_votes_against_the_quorum(name: str) -> None:
     cluster = cluster_of(name, 5)
     cluster.run_for(1)
     cluster.fire(2, "election")
-    assert cluster.shown_values(2) == {"votes": "1 of 3"}
-    assert snapshot(cluster)["nodes"]["2"]["votes"] == {"count": 1, "needed": 3, "for": 2}
-    assert cluster.run(lambda c: c.shown_values(2) == {"votes": "2 of 3"}, max_events=100)
+    assert cluster.shown_values(2) == {"votes": "1 of 5"}
+    assert snapshot(cluster)["nodes"]["2"]["votes"] == {
+        "count": 1,
+        "voters": 5,
+        "needed": 3,
+        "for": 2,
+    }
+    assert cluster.run(lambda c: c.shown_values(2) == {"votes": "2 of 5"}, max_events=100)
     cluster.run_until_leader(agreed=True)
     assert cluster.shown_values(1) == {"voted for": "2"}
     assert {("vote? term 1", "ask"), ("yes", "yes")} <= set(sent(cluster))
@@ -83,7 +88,7 @@ def test_the_rings_list_names_nodes_by_their_labels() -> None:
 
 def test_paxos_shows_ballots_as_round_and_node() -> None:
     cluster = el.Cluster(el.Paxos([10, 20, 30], proposers=[20]), seed=1)
-    assert cluster.run(lambda c: c.shown_values(20).get("promises") == "1 of 2", max_events=100)
+    assert cluster.run(lambda c: c.shown_values(20).get("promises") == "1 of 3", max_events=100)
     cluster.run_for(300)
     assert cluster.shown_values(10) == {
         "promised": "1.20",
@@ -146,7 +151,7 @@ def test_a_trace_that_cannot_be_replayed_has_the_same_labels(tmp_path: Path) -> 
 class Asker(el.UserProtocol):
     messages = ("Ask", "Reply", "Other")
     message_labels = {"Ask": ("me? {id} {typo}", "lead"), "Reply": "{granted}"}  # noqa: RUF012
-    shown_values = {"votes": "{memory.votes:count} of {quorum}"}  # noqa: RUF012
+    shown_values = {"votes": "{memory.votes:count} of {voters}, needs {quorum}"}  # noqa: RUF012
     majority = True
 
     def memory(self, node: int) -> dict[str, Any]:
@@ -172,7 +177,7 @@ def test_a_python_protocol_declares_labels_and_values() -> None:
         ("Other", "ask"),
         ("Other", "yes"),
     ]
-    assert cluster.shown_values(1) == {"votes": "1 of 2"}
+    assert cluster.shown_values(1) == {"votes": "1 of 3, needs 2"}
     cluster.crash(1)
     assert cluster.shown_values(1) == {}
 

@@ -6,7 +6,7 @@ namespace {
 
 void add_promises(ShownNode& node) {
     node.add_votes("promises", std::ssize(node.state["memory.promises"].items()),
-                   node.state["quorum"].number(), node.state["node"].node());
+                   node.state["voters"].number(), node.state["node"].node());
 }
 
 void paxos_values(ShownNode& node) {
@@ -33,7 +33,7 @@ void viewstamped_values(ShownNode& node) {
     if (memory["status"].text() == "view_change") {
         // The node itself has started the view change as well.
         node.add_votes("view change", std::ssize(memory["starting"].items()) + 1,
-                       node.state["quorum"].number(), node.state["node"].node());
+                       node.state["voters"].number(), node.state["node"].node());
     } else if (memory["status"].text() == "recovering") {
         node.add("state", "recovering");
     }
@@ -51,7 +51,7 @@ void zab_values(ShownNode& node) {
         }
         node.voted_for = proposal["leader"].node();
         node.add("voted for", proposal["leader"].text());
-        node.add_votes("votes", agreeing, node.state["quorum"].number(), node.voted_for);
+        node.add_votes("votes", agreeing, node.state["voters"].number(), node.voted_for);
     }
 }
 

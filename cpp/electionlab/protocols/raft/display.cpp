@@ -1,20 +1,18 @@
 // What pictures show of Raft, with and without a log (see node/display.h).
 #include "electionlab/node/display.h"
 
-#include "electionlab/core/quorum.h"
-
 namespace electionlab {
 namespace {
 
-// Returns the number of votes that a node needs, or 0 if a count does not tell. After a membership
+// Returns the number of voters, or 0 if a count of votes does not tell. After a membership
 // change, the answer would depend on which configuration the election has used.
-std::int64_t raft_votes_needed(const ShownField& state) {
+std::int64_t raft_voters(const ShownField& state) {
     const std::vector<ShownField> known = state["disk.configurations"].items();
-    if (known.empty() || !state["quorum"]) {
-        return state["quorum"].number();
+    if (known.empty() || !state["voters"]) {
+        return state["voters"].number();
     }
     const std::size_t voters = known.back()["members.voters"].items().size();
-    return known.back()["index"] ? 0 : static_cast<std::int64_t>(quorum_size(voters));
+    return known.back()["index"] ? 0 : static_cast<std::int64_t>(voters);
 }
 
 void raft_values(ShownNode& node) {
@@ -24,7 +22,7 @@ void raft_values(ShownNode& node) {
     const bool asks_first = bool(state["memory.extensions.pre_candidate"]);
     if (asks_first || role == "candidate" || role == "leader") {
         node.add_votes(asks_first ? "pre-votes" : "votes",
-                       std::ssize(state["memory.votes"].items()), raft_votes_needed(state),
+                       std::ssize(state["memory.votes"].items()), raft_voters(state),
                        state["node"].node());
     } else if (node.voted_for != no_node) {
         node.add("voted for", state["disk.voted_for"].text());

@@ -9,11 +9,8 @@ import { Pane, epochOf, roleOf, timeLeft } from "./ring.js";
 export const fieldName = (path) =>
     make("td", {}, ...path.split(/(?<=[._])/).flatMap((part) => [part, make("wbr", {})]));
 
-// The values that a node's protocol declares. The ring counts votes out of all voters, so the count
-// here says that it is out of those that are needed.
-const valuesOf = (node) => shownValues(node).map(({ name, text }) => `${name} ${text}` +
-    (node.votes && text === `${node.votes.count} of ${node.votes.needed}` ? " needed" : ""))
-    .join(" · ");
+// The values that a node's protocol declares.
+const valuesOf = (node) => shownValues(node).map(({ name, text }) => `${name} ${text}`).join(" · ");
 
 // Such as "VoteReply(term 2, granted true)".
 export const contentOf = ({ message_kind: kind, fields }) =>
