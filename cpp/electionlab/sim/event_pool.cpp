@@ -12,7 +12,8 @@ EventId EventPool::grow() {
     const auto event = static_cast<EventId>(cells_.size());
     if (event >> QueueKey::event_bits != 0) {
         invalid("messages in flight", std::to_string(event),
-                "a simulation holds at most 16777216; the protocol floods the network");
+                "a simulation holds at most 16777216; the protocol floods the network, or a node "
+                "is paused for too long");
     }
     cells_.add();
     return event;

@@ -51,6 +51,9 @@ class EventPool {
         first_free_ = no_event;
     }
 
+    /// The memory of all entries, used or not, without any that their messages own.
+    [[nodiscard]] std::size_t bytes() const { return cells_.size() * cells_.stride(); }
+
     /// The reference is valid until the next call of `allocate`.
     EL_HOT Pending& operator[](std::size_t event) { return cells_[event]; }
     EL_HOT const Pending& operator[](std::size_t event) const { return cells_[event]; }
