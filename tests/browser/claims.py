@@ -331,6 +331,8 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"The service has restarted, so it waits .*": lambda e: e.nodes[len(e.members) + 1]["waits"],
     r"Node (\d) (.*), but its \w+ must expire first":
         lambda e, n, how: holders(e)[0] == n and is_out(e, n, how),
+    r"Node (\d) is up, but the \w+ of its earlier session must expire first":
+        lambda e, n: holders(e)[0] == n and n in e.running,
     r"Node (\d) has the .*, but does not act as leader": lambda e, n: holders(e)[0] == n,
     r"No timer is running, and no message is in flight(?:; \d+ \w+ lost)?":
         lambda e: all(p.kind == "action" for p in e.cluster.pending),
@@ -344,7 +346,7 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"(.*) (?:is|are) running for election": lambda e, who: names(e, who, e.candidates),
     r"Nodes ran for election (\d+) times, and nobody won(?:; links are cut)?":
         lambda e, k: e.cluster.metrics["candidacies"] >= k,
-    r"(\d+) % of all messages were lost":
+    r"The links lose (\d+) % of the messages":
         lambda e, k: k >= 33 and e.cluster.metrics["messages"]["sent"] >= 10,
     r"None of them has stepped down yet": lambda e: len(e.leaders) > 1,
     r"No node is running for election|No node has run for election yet": lambda e: not e.candidates,

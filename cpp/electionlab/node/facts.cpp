@@ -26,6 +26,7 @@ EL_SMALL Value Facts::to_value() const {
                        {"periods_ms", std::move(periods_ms)},
                        {"leader_check_period_ms", time(leader_check_period)},
                        {"reply_timeout_ms", time(reply_timeout.length)},
+                       {"reply_timeout_option", name(std::string(reply_timeout.option))},
                        {"deadlines_ms", Value::Dict{{"heartbeat", time(deadlines.heartbeat)},
                                                     {"reply", time(deadlines.reply)},
                                                     {"renewal", time(deadlines.renewal)},

@@ -15,6 +15,8 @@
 
 namespace electionlab {
 
+struct Quorum;
+
 /// Who leads a healthy cluster whose machines and links are all alike.
 enum class UsualLeader : std::uint8_t {
     unknown,  ///< only an election can tell, so experiments begin with one
@@ -37,9 +39,10 @@ struct Decision {
 
 /// What a node knows of the election beyond its `View`. Only the diagnosis reads it.
 struct ElectionState {
+    std::string_view barred{};  ///< why this member never runs for election, such as "is a witness"
+
     // --- where members vote ---
-    std::string_view barred{};  ///< why this voter never runs for election, such as "is a witness"
-    Epoch epoch = 0;            ///< the epoch of `voted_for`
+    Epoch epoch = 0;  ///< the epoch of `voted_for`
     NodeId voted_for = no_node;
     /// The term and index of the last log entry. A node votes for no node with a lower pair.
     std::pair<std::int64_t, std::int64_t> log_end{};
@@ -49,12 +52,19 @@ struct ElectionState {
     std::vector<NodeId> queue{};  ///< the members with a claim at this service; the first may lead
     bool has_forgotten = false;   ///< whether this service waits out claims that it lost in a crash
     bool is_queued = false;       ///< whether this member believes that it is in the queue
+    /// A member's present session or process, or at the service that of the first claim. It is 0
+    /// everywhere if a member can take up its claim again after a restart.
+    std::int64_t session = 0;
+
+    // --- where members choose a value ---
+    std::vector<Decision> accepted{};       ///< the proposals that this node has accepted
+    const Quorum* accept_quorum = nullptr;  ///< who must accept a proposal to choose its value
 };
 
-/// The longest round trip with which an election works, and its name in a sentence.
+/// The longest round trip with which an election works, and the option that sets it.
 struct ReplyTimeout {
     Duration length{};
-    std::string_view name = "timeout";
+    std::string_view option{};  ///< such as "answer_timeout_ms"
 };
 
 /// The leader of an idle cluster stays for as long as its messages meet all of these deadlines.
@@ -105,7 +115,8 @@ struct Facts {
     /// How often a leader checks that it may still lead, if that has a period of its own.
     Duration leader_check_period{};
 
-    /// The diagnosis blames links that are slower than this, or by default than `time_scale`.
+    /// Slower links cause a warning, and the diagnosis blames them. Without this fact, the
+    /// diagnosis uses `time_scale`.
     ReplyTimeout reply_timeout{};
     Deadlines deadlines{};
 

@@ -42,7 +42,7 @@ struct OptionTranslator {
     }
 
     // Sorts a list or dictionary with one entry per node by the nodes' ids.
-    EL_SMALL Value by_id(const Value& value, const std::string& name) const {
+    EL_SMALL Value by_id(const Value& value, const std::string& name, bool may_omit = false) const {
         Value::List items(members);
         if (const auto* dict = value.get_if<Value::Dict>()) {
             for (const auto& [key, item] : *dict) {
@@ -53,7 +53,7 @@ struct OptionTranslator {
                 items[node - 1] = item;
             }
             for (NodeId node = 1; node <= members; ++node) {
-                if (items[node - 1].is_null()) {
+                if (items[node - 1].is_null() && !may_omit) {
                     invalid(name, show(value), "needs an entry for node " + labels.text(node));
                 }
             }
@@ -110,8 +110,8 @@ EL_SMALL Value options_with_ids(const std::vector<OptionInfo>& infos, const Valu
             }
             const bool has_labels =
                 option->names_nodes && !labels.are_ids() && value.get_if<Value::List>() != nullptr;
-            return has_labels                 ? translate.ids(value, name)
-                   : option->per_node         ? translate.by_id(value, name)
+            return has_labels         ? translate.ids(value, name)
+                   : option->per_node ? translate.by_id(value, name, option->has_optional_entries)
                    : option->type == "quorum" ? translate.quorum(value, name)
                                               : value;
         });

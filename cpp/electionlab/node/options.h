@@ -66,6 +66,8 @@ struct OptionInfo {
     bool names_nodes = false;
     /// Whether the option is a list with one entry per node, as `Options::per_node` declares.
     bool per_node = false;
+    /// Whether the option is a list in which an entry may be None.
+    bool has_optional_entries = false;
 };
 
 namespace detail {
@@ -113,6 +115,11 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
         option = duration_from_ms(value, name);
     } else if constexpr (requires { T::from_value(value, name); }) {
         option = T::from_value(value, name);
+    } else if constexpr (is_optional<T>) {
+        option.reset();
+        if (!value.is_null()) {
+            read_option(option.emplace(), value, name);
+        }
     } else if constexpr (std::same_as<T, LogValue>) {
         option = LogValue::parse(value, std::string(name));
     } else if constexpr (std::same_as<T, bool>) {
@@ -170,7 +177,7 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
         if (list == nullptr) {
             invalid(std::string(name), show(value), "must be a list");
         }
-        if constexpr (requires { typename T::value_type::value_type; }) {
+        if constexpr (requires { option.front().begin(); }) {
             if (!list->empty() && list->front().template get_if<Value::List>() == nullptr) {
                 invalid(std::string(name), show(value), "must be a list of lists");
             }
@@ -318,6 +325,7 @@ EL_SMALL std::vector<OptionInfo> option_infos() {
                 invalid("EL_NODE_FIELDS", info.name,
                         "an option that names nodes must be a std::vector<NodeId>");
             }
+            info.has_optional_entries = requires(T list) { list.front().has_value(); };
             infos.push_back(std::move(info));
         });
     for (OptionInfo& info : infos) {

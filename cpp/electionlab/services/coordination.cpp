@@ -75,7 +75,7 @@ Facts SessionOptions::facts() const {
             .members_talk = false,
             .timers_drift = ping_interval.max.ns > 0,
             .periods = {tick},
-            .reply_timeout = {connect_timeout.max, "connect timeout"},
+            .reply_timeout = {connect_timeout.max, "connect_timeout_ms"},
             .deadlines = ping.min == ping.max ? Deadlines{.reply = read_timeout()}
                                               : Deadlines{.request = read_timeout() - ping.max}};
 }
@@ -131,18 +131,19 @@ const Session* Database::find_session(SessionId id) const {
     return place != sessions.end() && place->id == id ? &*place : nullptr;
 }
 
-EL_SMALL std::vector<NodeId> Database::owners() const {
-    std::map<Zxid, NodeId> by_age;
+EL_SMALL ElectionState Database::election_state(SessionId own) const {
+    std::map<Zxid, const Session*> by_age;
     for (const Znode& znode : znodes) {
         if (const Session* session = find_session(znode.owner)) {
-            by_age[znode.czxid] = session->client;
+            by_age[znode.czxid] = session;
         }
     }
-    std::vector<NodeId> clients;
+    ElectionState state{.claim = "znode",
+                        .session = by_age.empty() ? own : by_age.begin()->second->id};
     for (const auto& entry : by_age) {
-        clients.push_back(entry.second);
+        state.queue.push_back(entry.second->client);
     }
-    return clients;
+    return state;
 }
 
 bool Database::is_consistent() const {

@@ -347,8 +347,9 @@ struct Database {
 
     [[nodiscard]] const Znode* find(std::string_view path) const;
     [[nodiscard]] const Session* find_session(SessionId id) const;
-    /// Returns the client of each ephemeral znode, from the oldest znode to the newest.
-    [[nodiscard]] std::vector<NodeId> owners() const;
+    /// Describes the ephemeral znodes as a queue, from the oldest to the newest. On a client, whose
+    /// database is empty, the result has the session `own`.
+    [[nodiscard]] ElectionState election_state(SessionId own) const;
     /// Whether every ephemeral znode belongs to a session that is open.
     [[nodiscard]] bool is_consistent() const;
     /// Returns the names of a znode's children in ascending order.

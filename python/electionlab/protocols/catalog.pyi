@@ -1109,8 +1109,9 @@ class Paxos(Protocol):
             Default (0, 100).
         stagger_ms: Each proposer waits this much longer than the one before it in the list.
             Default 0.
-        values: The number or text that each node proposes, in the order of `nodes`. If empty,
-            each node proposes itself and the chosen node leads. Default ().
+        values: The number or text that each node proposes, in the order of `nodes` or as a
+            dict. Only the proposers need one. If empty, each node proposes itself and the
+            chosen node leads. Default ().
         backoff_ms: Range of the time that an overtaken proposer waits before it retries. With 0
             it retries immediately, and with equal ends the wait is fixed. Default (20, 100).
 

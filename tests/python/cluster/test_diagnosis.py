@@ -147,3 +147,62 @@ def test_a_holder_that_gets_no_answers_may_keep_its_claim(protocol: Any) -> None
     cluster.cut(1, 4)
     assert cluster.diagnosis.cause == "not_expired"
     assert cluster.run_until_new_leader()
+
+
+@pytest.mark.parametrize(
+    "protocol",
+    [
+        el.ZkRecipe(3, session_timeout_ms=6000),
+        el.ZkLock(3, session_timeout_ms=6000),
+        el.EtcdRecipe(3),
+        el.KubernetesLease(3, stable_identity=False),
+    ],
+)
+def test_the_claim_of_a_restarted_leader_must_expire(protocol: Any) -> None:
+    cluster = el.Cluster(protocol, seed=1)
+    while cluster.leader is None:
+        assert cluster.diagnosis.cause != "not_expired"
+        cluster.step()
+    node = cluster.crash("leader", restart_after_ms=100).node
+    cluster.run_for(2000)
+    assert (cluster.diagnosis.cause, cluster.diagnosis.fields) == ("not_expired", {"node": node})
+
+
+@pytest.mark.parametrize("protocol", [el.Raft, el.MultiPaxos, el.Zab, el.ZkRecipe])
+def test_loss_is_blamed_only_while_the_links_have_it(protocol: Any) -> None:
+    cluster = el.Cluster(protocol(5), seed=1)
+    cluster.run_for(60_000)
+    cluster.set_link(el.Link(loss_probability=0.95))
+    cluster.crash("leader")
+    cluster.run_for(30_000)
+    found = cluster.diagnosis
+    assert (found.cause, found.fields) == ("message_loss", {"loss_probability": 0.95})
+    cluster.set_link(el.Link(loss_probability=0.01))
+    assert cluster.diagnosis.cause != "message_loss"
+
+
+@pytest.mark.parametrize("needed", [2, 3, 4])
+def test_a_value_is_named_as_soon_as_an_accept_quorum_has_it(needed: int) -> None:
+    protocol = el.Paxos(
+        5,
+        proposers=[1],
+        values={1: "apple"},
+        prepare_quorum=el.Quorum.at_least(4),
+        accept_quorum=el.Quorum.at_least(needed),
+    )
+    cluster = el.Cluster(protocol, seed=1)
+    while cluster.diagnosis.state != "decided":
+        accepted = sum(bool(node.disk["history"]) for node in cluster.nodes.values())
+        assert ("apple" in cluster.explain()) == (accepted >= needed)
+        cluster.step()
+
+
+def test_nobody_is_eligible_once_all_members_have_left_the_election() -> None:
+    cluster = el.Cluster(el.EtcdRecipe(3), seed=1)
+    for _ in range(3):
+        cluster.run_for(1000)
+        cluster.command("leader", "Resign")
+    cluster.run_for(1000)
+    assert cluster.diagnosis.cause == "nobody_eligible"
+    cluster.command(2, "Campaign")
+    assert cluster.run_until_leader().node == 2

@@ -224,7 +224,7 @@ class Highest(el.UserProtocol):
         return "leader" if ctx.memory["best"] == ctx.node else "follower", ctx.memory["best"], 0
 
 
-@pytest.mark.parametrize("nodes", [NAMES, [-2, 0, -1], nx.petersen_graph()])
+@pytest.mark.parametrize("nodes", [NAMES, [-2, 0, -1], nx.complete_graph(10)])
 def test_a_protocol_in_python_sees_labels(nodes: Any) -> None:
     cluster = el.Cluster(Highest(nodes).replace(), seed=1)
     assert cluster.run_until_leader(agreed=True).node == max(nodes)
@@ -256,3 +256,17 @@ def test_a_dict_by_node_for_a_shared_option_points_to_options() -> None:
     by_node: Any = {"bob": (150, 200)}
     with pytest.raises(ValueError, match=r"options=\{'bob': \{'election_timeout_ms'"):
         el.Raft(NAMES, election_timeout_ms=by_node)
+
+
+def test_only_the_proposers_of_paxos_need_values() -> None:
+    protocol = el.Paxos(["c", "a", "b"], proposers=["b", "c"], values={"b": 0, "c": 7})
+    assert protocol.options["values"] == [7, None, 0]
+    cluster = el.Cluster(protocol.replace(stagger_ms=500), seed=1)
+    cluster.run_for(400)
+    assert cluster.trace.replay().diagnosis.fields["value"] == 0
+    assert not cluster.violations
+    for proposers in ([], ["a", "b"]):
+        with pytest.raises(ValueError, match=r"values=.*proposers"):
+            protocol.replace(proposers=proposers)
+    with pytest.raises(ValueError, match=r"values=.*initial leader"):
+        el.Cluster(protocol, initial_leader="a")

@@ -118,7 +118,7 @@ def test_the_reason_names_message_loss() -> None:
     nothing = el.Cluster(el.Raft(3), network=el.Network(loss_probability=1), seed=1)
     assert "links lose every message, and no node can talk to a quorum" in reason(nothing)
     little = el.Cluster(el.Raft(9), network=el.Network(loss_probability=0.9), seed=1)
-    assert "% of all messages were lost" in reason(little)
+    assert "lose 90 %" in reason(little)
 
 
 def test_the_reason_distinguishes_failed_elections_from_none() -> None:

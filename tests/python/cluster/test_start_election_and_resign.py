@@ -111,3 +111,14 @@ def test_a_python_protocol_declares_what_they_mean() -> None:
     assert (cluster.leader, cluster.now) == ("y", 0)
     cluster.resign()
     assert cluster.leader is None
+
+
+@pytest.mark.parametrize(
+    "name", ["Raft", "ZkRecipe", "ZkLock", "Lease", "EtcdRecipe", "KubernetesLease"]
+)
+def test_a_node_that_has_resigned_can_lead_again(name: str) -> None:
+    cluster = el.Cluster(getattr(el, name)(3), seed=1)
+    for _ in range(5):
+        cluster.run_for(30_000)
+        assert cluster.agreed
+        cluster.resign()

@@ -217,3 +217,10 @@ def test_raft_stays_safe_and_recovers_with_any_mix_of_options(name: str) -> None
         cluster.run(until=12_000)
         assert cluster.agreed, seed
         assert not cluster.violations, seed
+
+
+@pytest.mark.parametrize("protocol", [el.ZkRecipe, el.ZkLock])
+@pytest.mark.parametrize("resource", [None, el.Resource()])
+def test_a_client_and_its_service_have_one_session_timeout(protocol: Any, resource: Any) -> None:
+    with pytest.raises(ValueError, match=r"session_timeout_ms=.*whole cluster"):
+        el.Cluster(protocol(3), options={1: {"session_timeout_ms": 900}}, resource=resource)

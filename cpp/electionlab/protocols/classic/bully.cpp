@@ -48,7 +48,7 @@ EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
             .time_scale = options.leader_timeout.max,
             .election_time = options.answer_timeout + options.coordinator_timeout,
             .detection_timer = "leader",
-            .reply_timeout = {options.answer_timeout, "answer timeout"},
+            .reply_timeout = {options.answer_timeout, "answer_timeout_ms"},
             // A leader that needs a minimum of nodes also depends on their replies.
             .deadlines = {.heartbeat =
                               options.minimum_nodes > 1 ? Duration{} : options.leader_timeout.min}};

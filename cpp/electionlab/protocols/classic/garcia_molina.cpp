@@ -37,7 +37,7 @@ EL_SMALL Facts GarciaMolina::facts(const Options& options, NodeId nodes) {
             .election_time = capped_product(options.answer_timeout, 2 * nodes),
             .detection_timer = "timeout",
             .timers_drift = true,
-            .reply_timeout = {options.answer_timeout, "answer timeout"}};
+            .reply_timeout = {options.answer_timeout, "answer_timeout_ms"}};
 }
 
 View GarciaMolina::view(const State& s, const Context& ctx) {

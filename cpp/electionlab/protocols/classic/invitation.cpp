@@ -58,7 +58,7 @@ EL_SMALL Facts Invitation::facts(const Options& options, NodeId nodes) {
                              options.invitation_timeout + options.answer_timeout,
             .detection_timer = "timeout",
             .timers_drift = true,
-            .reply_timeout = {options.answer_timeout, "answer timeout"}};
+            .reply_timeout = {options.answer_timeout, "answer_timeout_ms"}};
 }
 
 Epoch Invitation::epoch_of(const GroupNumber& group) {

@@ -48,7 +48,7 @@ EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {
                 std::max(options.round_timeout, capped_product(options.ack_timeout, 2 * nodes)),
             .detection_timer = "leader",
             .drawn_option = options.drawn_option(),
-            .reply_timeout = {options.ack_timeout, "ack timeout"},
+            .reply_timeout = {options.ack_timeout, "ack_timeout_ms"},
             .deadlines = {.heartbeat = options.leader_timeout.min}};
 }
 

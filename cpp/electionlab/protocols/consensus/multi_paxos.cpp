@@ -75,7 +75,7 @@ EL_SMALL Facts MultiPaxos::facts(const Options& options, NodeId nodes) {
             .time_scale = options.failure_timeout.max,
             .election_time = capped_product(options.rank_step, is_ranked ? nodes : 0),
             .detection_timer = "patience",
-            .reply_timeout = {options.failure_timeout.max, "failure timeout"},
+            .reply_timeout = {options.failure_timeout.max, "failure_timeout_ms"},
             .deadlines = {.heartbeat = options.failure_timeout.min}};
 }
 

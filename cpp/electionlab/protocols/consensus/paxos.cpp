@@ -6,6 +6,19 @@
 #include "electionlab/node/protocol_of.h"
 
 namespace electionlab {
+namespace {
+
+// A script can make a node propose although it is not among the proposers.
+LogValue required_value(const PaxosOptions& options, NodeId node) {
+    const std::optional<LogValue> value = options.value_of(node);
+    if (!value) {
+        invalid("values", show(detail::option_value(options.values)),
+                "must have a value for the initial leader, and for a node that is made to propose");
+    }
+    return *value;
+}
+
+}  // namespace
 
 void PaxosOptions::validate(NodeId nodes) const {
     const auto among = [&](NodeId node) { return node >= 1 && node <= nodes; };
@@ -25,6 +38,12 @@ void PaxosOptions::validate(NodeId nodes) const {
         invalid(
             "values", show(detail::option_value(values)),
             "must be empty or have one entry for each of the " + std::to_string(nodes) + " nodes");
+    }
+    for (NodeId node = 1; node <= nodes; ++node) {
+        if (!value_of(node) && (proposers.empty() || listed.contains(node))) {
+            invalid("values", show(detail::option_value(values)),
+                    "must have a value for each of `proposers`, which are all nodes by default");
+        }
     }
     if (round_timeout.ns <= 0) {
         invalid("round_timeout_ms", show(round_timeout.to_ms()), "must be above 0");
@@ -76,7 +95,7 @@ EL_SMALL Facts Paxos::facts(const Options& options, NodeId nodes) {
             .election_time = options.propose_after.max + capped_product(options.stagger, nodes),
             .detection_timer = "propose",
             .success = options.values.empty() ? Success::leader : Success::value,
-            .reply_timeout = {options.round_timeout, "round timeout"}};
+            .reply_timeout = {options.round_timeout, "round_timeout_ms"}};
 }
 
 // If the run has an initial leader, every node starts as if it had learned that round 1 chose this
@@ -85,7 +104,7 @@ void Paxos::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader != no_node) {
         const Ballot first{1, ctx.initial_leader};
         s.disk.promised = first;
-        s.disk.accepted = s.disk.chosen = {first, ctx.options.value_of(ctx.initial_leader)};
+        s.disk.accepted = s.disk.chosen = {first, required_value(ctx.options, ctx.initial_leader)};
         s.disk.history = {s.disk.accepted};
         effects.persist();
     }
@@ -176,8 +195,8 @@ void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::accepting;
     const bool bound =
         s.memory.reported.made() && !ctx.options.mutations.has(PaxosMutation::proposes_own_value);
-    const Proposal proposal{s.memory.last_tried,
-                            bound ? s.memory.reported.value : ctx.options.value_of(ctx.self)};
+    const Proposal proposal{s.memory.last_tried, bound ? s.memory.reported.value
+                                                       : required_value(ctx.options, ctx.self)};
     effects.note(bound ? Note("[proposes_accepted_value] has a quorum of promises and must propose "
                               "{value:log_value}, which was accepted before",
                               proposal.value.word())
@@ -340,6 +359,14 @@ std::optional<Decision> Paxos::decision(const State& s) {
         return std::nullopt;
     }
     return Decision{chosen.value.to_value(), chosen.ballot.epoch()};
+}
+
+EL_SMALL ElectionState Paxos::election_state(const State& s, const Options& options, NodeId) {
+    ElectionState state{.accept_quorum = &options.accept_quorum};
+    for (const Proposal& proposal : s.disk.history) {
+        state.accepted.push_back({proposal.value.to_value(), proposal.ballot.epoch()});
+    }
+    return state;
 }
 
 View Paxos::view(const State& s, const Context& ctx) {

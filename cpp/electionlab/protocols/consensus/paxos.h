@@ -52,7 +52,7 @@ struct PaxosOptions {
     std::vector<NodeId> proposers;
     DurationRange propose_after{ms(0), ms(100)};
     Duration stagger{};
-    std::vector<LogValue> values;
+    std::vector<std::optional<LogValue>> values;
     DurationRange backoff{ms(20), ms(100)};
     Duration round_timeout = ms(100);
     Learning learning = Learning::announced;
@@ -71,8 +71,9 @@ struct PaxosOptions {
         option("stagger_ms", self.stagger,
                "Each proposer waits this much longer than the one before it in the list.");
         option("values", self.values,
-               "The number or text that each node proposes, in the order of `nodes`. If empty, "
-               "each node proposes itself and the chosen node leads.");
+               "The number or text that each node proposes, in the order of `nodes` or as a dict. "
+               "Only the proposers need one. If empty, each node proposes itself and the chosen "
+               "node leads.");
         option("backoff_ms", self.backoff,
                "Range of the time that an overtaken proposer waits before it retries. With 0 it "
                "retries immediately, and with equal ends the wait is fixed.");
@@ -93,8 +94,8 @@ struct PaxosOptions {
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
 
-    /// Returns the value that `node` proposes.
-    [[nodiscard]] LogValue value_of(NodeId node) const {
+    /// Returns the value that `node` proposes, if it has one.
+    [[nodiscard]] std::optional<LogValue> value_of(NodeId node) const {
         return values.empty() ? LogValue::of_node(node) : values[node - 1];
     }
 };
@@ -189,6 +190,7 @@ struct Paxos {
                            Effects& effects);
     static View view(const State& s, const Context& ctx);
     static std::optional<Decision> decision(const State& s);
+    static ElectionState election_state(const State& s, const Options& options, NodeId node);
     static About about();
     static Facts facts(const Options& options, NodeId nodes);
     static constexpr auto display = paxos_display;

@@ -47,7 +47,7 @@ EL_SMALL Facts Viewstamped::facts(const Options& options, NodeId) {
             .time_scale = options.primary_timeout,
             .election_time = options.view_change_timeout + options.recovery_retry,
             .detection_timer = "silence",
-            .reply_timeout = {options.view_change_timeout, "view change timeout"},
+            .reply_timeout = {options.view_change_timeout, "view_change_timeout_ms"},
             .deadlines = {.heartbeat = options.primary_timeout}};
 }
 

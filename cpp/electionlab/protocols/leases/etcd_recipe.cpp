@@ -77,10 +77,10 @@ EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
         .time_scale = options.session_ttl,
         .election_time = options.server_poll + options.deadline_poll + options.promote_extend +
                          options.retry_interval + options.watch_check,
-        .resign_command = "Resign",
+        .resign_command = "Requeue",
         .members_talk = false,
         .timers_drift = true,
-        .reply_timeout = {options.retry_interval, "retry interval"},
+        .reply_timeout = {options.retry_interval, "retry_interval_ms"},
         // Two round trips, a third of the TTL and a poll lie between two keep-alives.
         .deadlines = {.request = {options.session_ttl.ns / 3 - options.keep_alive_poll.ns / 2}}};
 }
@@ -97,13 +97,17 @@ View EtcdRecipe::view(const State& s, const Context& ctx) {
 }
 
 EL_SMALL ElectionState EtcdRecipe::election_state(const State& s, const Options&, NodeId) {
-    std::map<std::int64_t, NodeId> by_age;
+    std::map<std::int64_t, const kv::KeyValue*> by_age;
     for (const auto& key : s.disk.store.keys) {
-        by_age[key.create_revision] = key.value;
+        by_age[key.create_revision] = &key;
     }
-    ElectionState state{.claim = "key", .is_queued = s.memory.member.revision != 0};
+    const Member& m = s.memory.member;
+    ElectionState state{.barred = m.step == Step::out ? "has left the election" : "",
+                        .claim = "key",
+                        .is_queued = m.revision != 0,
+                        .session = by_age.empty() ? m.lease : by_age.begin()->second->lease};
     for (const auto& entry : by_age) {
-        state.queue.push_back(entry.second);
+        state.queue.push_back(entry.second->value);
     }
     return state;
 }
@@ -243,10 +247,13 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
         }
     } else if (m.step == Step::out || m.step == Step::granting) {
         effects.note("[not_in_election] has not joined an election yet");
-    } else if (std::holds_alternative<Resign>(command)) {
+    } else if (std::holds_alternative<Resign>(command) ||
+               std::holds_alternative<Requeue>(command)) {
         effects.note("[resigns] resigns");
         cancel_campaign(s, effects);
-        campaign(s, ctx, Step::resigning, effects);
+        campaign(s, ctx,
+                 std::holds_alternative<Resign>(command) ? Step::resigning : Step::returning,
+                 effects);
     } else {
         effects.note("[closes_session] closes its session");
         effects.send(service(ctx), kv::LeaseRevoke{next_request(s), m.lease});

@@ -124,7 +124,7 @@ EL_SMALL Facts KubernetesLease::facts(const Options& options, NodeId) {
         .resign_command = "Resign",
         .members_talk = false,
         .timers_drift = true,
-        .reply_timeout = {options.request_timeout, "request timeout"},
+        .reply_timeout = {options.request_timeout, "request_timeout_ms"},
         // The others must also see a renewal, and its time stamp has only whole seconds.
         .deadlines = {
             .renewal = options.retry_period + options.renew_deadline,
@@ -146,8 +146,13 @@ View KubernetesLease::view(const State& s, const Context& ctx) {
     return {Role::follower, other ? known.holder : no_node, known.leader_transitions};
 }
 
-EL_SMALL ElectionState KubernetesLease::election_state(const State& s, const Options&, NodeId) {
-    return {.claim = "lease", .queue = {s.disk.exists ? s.disk.record.holder : no_node}};
+EL_SMALL ElectionState KubernetesLease::election_state(const State& s, const Options& options,
+                                                       NodeId) {
+    if (s.disk.exists) {
+        return {
+            .claim = "lease", .queue = {s.disk.record.holder}, .session = s.disk.record.process};
+    }
+    return {.claim = "lease", .session = options.stable_identity ? 0 : s.disk.process};
 }
 
 constexpr std::array<Invariant<KubernetesLease>, 1> KubernetesLease::invariants() {

@@ -69,7 +69,7 @@ EL_SMALL Facts Lease::facts(const Options& options, NodeId) {
             .resign_command = "Resign",
             .members_talk = false,
             .timers_drift = true,
-            .reply_timeout = {options.lease_ttl, "lease ttl"},
+            .reply_timeout = {options.lease_ttl, "lease_ttl_ms"},
             .deadlines = {.renewal = options.held()}};
 }
 

@@ -102,7 +102,7 @@ View ZkLock::view(const State& s, const Context& ctx) {
 }
 
 EL_SMALL ElectionState ZkLock::election_state(const State& s, const Options&, NodeId) {
-    return {.claim = "znode", .queue = s.disk.service.owners()};
+    return s.disk.service.election_state(s.memory.client.session);
 }
 
 // --- inputs --------------------------------------------------------------------------------------

@@ -70,7 +70,8 @@ struct ZkLockOptions {
     Unfenced unfenced = Unfenced::goes_on;
     Duration rejoin_delay = ms(1000);
 
-    static constexpr std::array cluster_wide{"flavour"};
+    // `Connect` carries no timeout, so the service and its clients must have the same one.
+    static constexpr std::array cluster_wide{"session_timeout_ms", "flavour"};
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {

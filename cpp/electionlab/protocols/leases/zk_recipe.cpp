@@ -130,7 +130,9 @@ View ZkRecipe::view(const State& s, const Context& ctx) {
 }
 
 EL_SMALL ElectionState ZkRecipe::election_state(const State& s, const Options&, NodeId) {
-    return {.claim = "znode", .queue = s.disk.service.owners(), .is_queued = !s.memory.own.empty()};
+    ElectionState state = s.disk.service.election_state(s.memory.client.session);
+    state.is_queued = !s.memory.own.empty();
+    return state;
 }
 
 // --- inputs --------------------------------------------------------------------------------------

@@ -68,6 +68,9 @@ struct ZkRecipeOptions {
     Duration poll_interval = ms(50);
     Mutations<ZkRecipeMutation> mutations;
 
+    // `Connect` carries no timeout, so the service and its clients must have the same one.
+    static constexpr std::array cluster_wide{"session_timeout_ms"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         coordination::SessionOptions::describe(self.sessions, option);

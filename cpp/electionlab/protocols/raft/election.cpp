@@ -259,8 +259,10 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
         .resign_command = "TransferLeadership",
         .successors = std::move(successors),
         .leader_check_period = extensions.check_quorum ? quorum_timeout : Duration{},
-        .reply_timeout = {std::max(longest, options.candidate_timeouts.longest()),
-                          "election timeout"},
+        .reply_timeout = {std::max({longest, options.candidate_timeouts.longest(),
+                                    extensions.backoff_limit}),
+                          options.candidate_timeouts.all.empty() ? "election_timeout_ms"
+                                                                 : "candidate_timeout_ms"},
         .deadlines = {.heartbeat = std::max(shortest, nanoseconds(1)),
                       .reply = extensions.check_quorum ? quorum_timeout : Duration{},
                       .heartbeat_misses = is_plain && extensions.pre_vote ? majority : 1,
