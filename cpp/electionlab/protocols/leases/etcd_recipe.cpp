@@ -251,9 +251,8 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
                std::holds_alternative<Requeue>(command)) {
         effects.note("[resigns] resigns");
         cancel_campaign(s, effects);
-        campaign(s, ctx,
-                 std::holds_alternative<Resign>(command) ? Step::resigning : Step::returning,
-                 effects);
+        const bool returns = std::holds_alternative<Requeue>(command);
+        campaign(s, ctx, returns ? Step::returning : Step::resigning, effects);
     } else {
         effects.note("[closes_session] closes its session");
         effects.send(service(ctx), kv::LeaseRevoke{next_request(s), m.lease});
