@@ -57,6 +57,7 @@ def write_files(page: Path) -> None:
 
 
 @pytest.mark.parametrize("name", MODULES)
+@pytest.mark.filterwarnings("error:a node waits")
 def test_docstring_examples_pass(name: str, in_a_folder: Path) -> None:
     module = importlib.import_module(name)
     result = doctest.testmod(module, optionflags=FLAGS)
@@ -81,6 +82,7 @@ def test_there_are_docstring_examples() -> None:
     ],
     ids=lambda p: p.relative_to(ROOT).as_posix(),
 )
+@pytest.mark.filterwarnings("error:a node waits")
 def test_examples_in_the_docs_run_and_print_the_documented_output(
     path: Path, in_a_folder: Path, pytestconfig: pytest.Config
 ) -> None:

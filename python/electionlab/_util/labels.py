@@ -5,11 +5,14 @@ The engine numbers the nodes from 1 by the rank of their labels, and translates 
 
 from __future__ import annotations
 
+import itertools
+import re
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Protocol
 
 from electionlab import _core
-from electionlab._util.validation import whole_number
+from electionlab._util.validation import UsageWarning, user_stacklevel, whole_number
 
 #: A node's label. If a protocol is given a count of nodes, the labels are 1, 2, 3 and so on.
 Label = int | str
@@ -72,6 +75,23 @@ def read_nodes(nodes: Any, max_nodes: int, services: Sequence[str] = ()) -> int 
         # A set has no order, and Python's order for text differs from run to run.
         labels.sort()
     return len(labels) if labels == list(range(1, len(labels) + 1)) else labels
+
+
+def warn_of_numbers_in_labels(nodes: int | Sequence[Label], usual_leader: str) -> None:
+    """Warns if rank decides who leads, and labels such as P9 and P10 sort against their numbers."""
+    if isinstance(nodes, int) or usual_leader not in ("highest", "lowest"):
+        return
+    for pair in itertools.pairwise(sorted(node for node in nodes if isinstance(node, str))):
+        low, high = (re.split(r"(\d+)", label) for label in pair)
+        if low[::2] == high[::2] and [*map(int, low[1::2])] > [*map(int, high[1::2])]:
+            warnings.warn(
+                f"nodes: the {usual_leader} node leads, and {pair[1]!r} ranks above {pair[0]!r}, "
+                "because text is sorted character by character. Pad the numbers with zeros, or "
+                "use numbers as labels",
+                UsageWarning,
+                stacklevel=user_stacklevel(),
+            )
+            return
 
 
 def ranked(nodes: int | Sequence[Label], services: Sequence[str] = ()) -> Sequence[Label]:

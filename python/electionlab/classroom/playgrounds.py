@@ -19,8 +19,8 @@ from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.page import SavedRun, name_of, page_of, write_page
 from electionlab.debugger.session import Session, places_of
-from electionlab.experiments import heartbeat_interval_of, worst_link
-from electionlab.model.network import Network, Resource
+from electionlab.experiments import heartbeat_interval_of
+from electionlab.model.network import Network, Resource, worst_link
 from electionlab.museum import EXHIBITS
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, own_policy
 from electionlab.sweeps.points import Base, canonical, make_points

@@ -31,6 +31,7 @@ from electionlab.cli.arguments import (
     delay_like,
     distribution,
     duration_ms,
+    probability,
 )
 from electionlab.cli.output import reports_errors
 from electionlab.delays import Delay
@@ -103,6 +104,8 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
         return _DELAY_PARSER
     if name.endswith("_ms"):
         return _SPAN_PARSER if tuple in accepted else _TIME_PARSER
+    if name.endswith("_probability"):
+        return _Parser("SHARE", probability)
     if name.endswith("_bytes"):
         return _BYTES_PARSER
     return _COUNT_PARSER if annotation == int | str else None

@@ -167,12 +167,11 @@ def report_run(
     # Imported here, because --help needs this module but not NumPy.
     from electionlab.cluster.narration import failed, outcome_of
 
-    trace = cluster.trace
     outcome = outcome_of(cluster)
     # Save the plot first. If the output is piped to a program such as `head`, printing can end the
     # command with a broken pipe, and the plot must not be lost then.
     if plot is not None:
-        save_plot(lambda: trace.plot(zoom=True), plot)
+        save_plot(lambda: cluster.trace.plot(zoom=True), plot)
     try:
         _print_run(cluster, outcome, as_json=as_json, quiet=quiet, show_routine=show_routine)
         sys.stdout.flush()
@@ -189,8 +188,9 @@ def _print_run(
     from electionlab.cluster.narration import measure_lines, outcome_lines
     from electionlab.traces.narration import narrate
 
-    trace, logs = cluster.trace, cluster.logs
+    logs = cluster.logs
     if as_json:
+        trace = cluster.trace
         document = {
             "protocol": cluster.protocol.name,
             "nodes": cluster.protocol.nodes,
@@ -211,7 +211,7 @@ def _print_run(
         loss = describe_transport([cluster.config["network"]])
         typer.echo(f"{cluster.protocol!r}, {loss and f'{loss}, '}seed {cluster.seed}\n")
         if not quiet:
-            for line in narrate(trace, routine=show_routine):
+            for line in narrate(cluster.trace, routine=show_routine):
                 typer.echo(line)
             typer.echo()
         for line in outcome_lines(cluster) + measure_lines(cluster):

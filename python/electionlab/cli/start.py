@@ -45,6 +45,7 @@ from electionlab.cli.output import (
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.no_effect import surprises
 from electionlab.cluster.replay import read_only, replayed
+from electionlab.cluster.setup_warnings import setup_warnings
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.protocols.presets import presets
@@ -130,8 +131,9 @@ def run(
         str,
         typer.Option(
             metavar="TIME",
-            help="Stop at this time. By default the run continues until its faults have been "
-            "noticed and the cluster has settled, within a limit that follows from the timeouts.",
+            help="Stop at this time. By default a run stops at the first agreement. With faults "
+            "such as --crash, it continues until they have been noticed and the cluster has "
+            "settled, within a limit that follows from the timeouts.",
         ),
         _PROTOCOL_HEADING,
     ] = "",
@@ -224,13 +226,20 @@ def run(
         one_leader_at_a_time=one_leader,
         seed=seed,
     )
+    for warning in setup_warnings(chosen, cluster.config):
+        typer.echo(f"Warning: {warning}", err=True)
     for _, action in actions:
         for surprise in surprises(cluster, action, now=False):
             typer.echo(f"Warning: {surprise}", err=True)
     if end_ms is not None:
         cluster.run(until=end_ms)
     elif not actions:
-        cluster.run_until_leader(agreed=True)
+        if cluster.run_until_leader(agreed=True):
+            typer.echo(
+                "The run stopped at the first agreement. To see whether that lasts, give a time "
+                "such as --until 60s.",
+                err=True,
+            )
     elif not cluster.run_until_settled():
         typer.echo(
             f"The run had not settled at {cluster.now:g} ms, so its totals are lower bounds.",

@@ -12,6 +12,8 @@ from electionlab.protocols.catalog import epoch_word
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
 
+_SHOWN_FAILOVERS = 3
+
 
 def outcome_of(cluster: Cluster) -> dict[str, Any]:
     """Returns a run's current outcome: the leader, whom each node follows, and any violations.
@@ -74,19 +76,22 @@ def measure_lines(cluster: Cluster) -> list[str]:
     )
     if cluster.protocol.facts["success"] == "value":
         outcome = f"Proposals: {metrics['candidacies']}"
-    lines = [f"Messages: {traffic['sent']} sent ({kinds}); {lost} lost", outcome]
-    for failover in metrics["failovers"]:
+    lines = [f"Messages: {traffic['sent']} sent{kinds and f' ({kinds})'}; {lost} lost", outcome]
+    failovers = list(metrics["failovers"])
+    for failover in failovers[:_SHOWN_FAILOVERS]:
         names = {
             "detection_ms": "detection",
             "elected_ms": "until elected",
             "agreed_ms": "until agreed",
         }
-        missing = "never" if failover == metrics["failovers"][-1] else "not before the next loss"
+        missing = "never" if failover == failovers[-1] else "not before the next loss"
         values = ", ".join(
             f"{words} " + (f"{failover[name]:.3f} ms" if _is_number(failover[name]) else missing)
             for name, words in names.items()
         )
         lines.append(f"Node {failover['leader']} lost at {failover['lost_ms']:.3f} ms: {values}")
+    if len(failovers) > _SHOWN_FAILOVERS:
+        lines.append(f"These are the first {_SHOWN_FAILOVERS} of {len(failovers):,} failovers")
     for kind, count in report["actions"].items():
         if kind == "command":
             lines.append(f"Commands: {count['asked']} given, {count['effective']} reached a node")

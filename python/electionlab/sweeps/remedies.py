@@ -8,8 +8,8 @@ from typing import Any
 
 import numpy as np
 
-from electionlab._util.text import duration, listed
-from electionlab.experiments import worst_link
+from electionlab._util.text import listed
+from electionlab.cluster.setup_warnings import short_wait
 from electionlab.model.network import transports
 from electionlab.protocols.catalog import Protocol
 from electionlab.sweeps.points import Point
@@ -78,16 +78,8 @@ def for_elections(point: Point, cause: str | None) -> str:
 
 def _short_wait(point: Point) -> str:
     """Names a wait for an answer that a round trip exceeds, or returns ""."""
-    assert point.protocol is not None
-    wait_ms = point.protocol.facts["reply_timeout_ms"]
-    trip_ms = 2 * worst_link(point.definition["config"]["network"])[0]
-    if not wait_ms or trip_ms < wait_ms:
-        return ""
-    option = _option_behind(point.protocol, "reply_timeout_ms") or "wait"
-    return (
-        f"A node waits {duration(wait_ms)} for an answer, but a round trip takes up to "
-        f"{duration(trip_ms)}. Try a longer {option}."
-    )
+    said = short_wait(point.protocol, point.definition["config"])
+    return said and f"{said[0].upper()}{said[1:]}."
 
 
 def for_two_leaders(point: Point) -> str:
@@ -98,7 +90,8 @@ def for_two_leaders(point: Point) -> str:
             "If the old leader survives the experiment, it may act until it hears of its "
             "successor. Raise that limit if this does no harm."
         )
-    option = _option_behind(point.protocol, "reply_timeout_ms") or "wait for answers"
+    assert point.protocol is not None
+    option = point.protocol.facts["reply_timeout_option"] or "wait for answers"
     return _short_wait(point) or (
         f"Answers are probably lost or late. Try a longer {option}, or raise that limit."
     )

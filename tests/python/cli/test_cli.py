@@ -546,3 +546,21 @@ def test_the_main_help_summarises_each_command_as_its_own_help_does() -> None:
     for commands in COMMANDS.values():
         for name, entry in commands.items():
             assert group.get_command(None, name).get_short_help_str(100) == entry.summary
+
+
+def test_a_run_that_stops_at_the_first_agreement_says_how_to_go_on() -> None:
+    run = ["run", "raft", "-q", "--initial-leader", "1", "--loss", "0.6"]
+    assert "--until" in call(*run).stderr
+    assert not call(*run, "--until", "10ms").stderr
+
+
+@pytest.mark.parametrize("option", ["--loss", "--duplicate"])
+def test_a_probability_can_be_a_percentage(option: str) -> None:
+    assert call("run", "raft", option, "25%").stdout == call("run", "raft", option, "0.25").stdout
+
+
+def test_the_summary_lists_three_failovers_and_counts_them_all() -> None:
+    crashes = [f"--crash=leader@{second}s:500ms" for second in range(1, 6)]
+    out = call("run", "raft", "-q", *crashes).stdout
+    assert out.count(" lost at ") == 3
+    assert "5 failovers" in out

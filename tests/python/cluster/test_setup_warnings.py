@@ -1,0 +1,72 @@
+"""Settings that are valid but do not fit together cause one warning, which names the remedy."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.types import UsageWarning
+from tests.python.cli.helpers import call
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+SLOW = el.Network(one_way_delay_ms=(30, 60))
+
+
+@pytest.mark.parametrize(
+    "name", [n for n, p in PROTOCOLS.items() if p(3).facts["reply_timeout_ms"]]
+)
+def test_a_round_trip_beyond_the_wait_names_the_option_that_cures_it(name: str) -> None:
+    protocol = PROTOCOLS[name](3)
+    wait_ms, option = protocol.facts["reply_timeout_ms"], protocol.facts["reply_timeout_option"]
+    el.Cluster(protocol, network=el.Network(one_way_delay_ms=0.49 * wait_ms))
+    slow = el.Network(one_way_delay_ms=0.51 * wait_ms)
+    with pytest.warns(UsageWarning, match=option):
+        el.Cluster(protocol, network=slow)
+    el.Cluster(protocol.replace(**{option: 1.1 * wait_ms}), network=slow)
+
+
+def test_a_round_trip_adds_the_delays_of_both_directions() -> None:
+    slow = el.Link(one_way_delay_ms=30)
+    links: dict[Any, el.Link] = {((1, 2), 3): slow}
+    el.Cluster(el.Bully(3), network=el.Network(links=links))
+    with pytest.warns(UsageWarning, match="60 ms"):
+        el.Cluster(el.Bully(3), network=el.Network(links=links | {(3, 1): slow}))
+
+
+def test_a_sweep_warns_once_of_a_short_wait() -> None:
+    with pytest.warns(UsageWarning, match=r"ack_timeout_ms \(point 1\)") as caught:
+        el.sweep(
+            el.Ring(3), over={"ack_timeout_ms": [130, 110, 100]}, network=SLOW, trials=5, seed=1
+        )
+    assert len(caught) == 1
+
+
+def test_the_command_line_warns_once_of_a_short_wait() -> None:
+    done = call("run", "bully", "--delay", "20:30")
+    assert done.stderr.count("answer_timeout_ms") == 1
+
+
+@pytest.mark.parametrize(
+    ("protocol", "own"),
+    [
+        (el.EtcdRecipe(3), {"session_ttl_ms": 180_000}),
+        (el.KubernetesLease(3), {"lease_duration_ms": 60_000, "renew_deadline_ms": 40_000}),
+    ],
+)
+def test_an_initial_leader_does_not_get_its_own_lease(protocol: Any, own: Any) -> None:
+    el.Cluster(protocol, options={1: own}, initial_leader=2)
+    with pytest.warns(UsageWarning, match="initial_leader=1"):
+        el.Cluster(protocol, options={1: own}, initial_leader=1)
+
+
+@pytest.mark.parametrize("protocol", [el.Bully, el.Ring, el.ChangRoberts, el.Omega])
+def test_labels_that_sort_against_their_numbers_warn_if_rank_decides(protocol: Any) -> None:
+    with pytest.warns(UsageWarning, match=r"'P9'.*'P10'"):
+        protocol(["P9", "P10"])
+    protocol(["P09", "P10"])
+    protocol(["a10", "b9"])
+    el.Raft(["P9", "P10"])
