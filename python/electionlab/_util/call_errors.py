@@ -103,9 +103,12 @@ def _signature_mismatch(
         return None
     taken = [p for p in signature.parameters.values() if p.name != "self"]
     names = [p.name for p in taken if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
+    created = args[0] if function.__name__ == "__init__" else None
     args = args[1:] if "self" in signature.parameters else args
     for argument, value in given.items():
         if argument not in names and not any(p.kind is p.VAR_KEYWORD for p in taken):
+            if hint := attribute_hint(created, argument):
+                return f"{argument}={value!r}: {hint}"
             if not names:
                 return f"{argument}={value!r}: {name} takes no arguments"
             if home := _keyword_hint(function, argument, value, (*args, *given.values())):
@@ -132,6 +135,18 @@ def _signature_mismatch(
     ]
     about = _argument_description(described_by, missing[0]) or f"; it takes {', '.join(names)}"
     return f"{missing[0]}: must be given to {name}{about}"
+
+
+def attribute_hint(owner: object, name: str) -> str:
+    """Says how to turn an attribute of a user's own class into an option, or returns ""."""
+    own = [c for c in type(owner).__mro__ if c.__module__.partition(".")[0] != "electionlab"]
+    if not any(name in vars(each) for each in own):
+        return ""
+    return (
+        f"is a class attribute of {type(owner).__name__}, but an option must be a keyword of "
+        f"__init__. Write def __init__(self, nodes, {name}=...), which calls "
+        f"super().__init__(nodes) and sets self.{name} = {name}"
+    )
 
 
 def _keyword_hint(

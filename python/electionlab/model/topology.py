@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -15,7 +16,7 @@ from electionlab._util.labels import Label
 class Topology:
     """The links between the members of a cluster. Pictures draw the nodes and links from it.
 
-    A topology describes what a protocol does. It does not restrict the network.
+    The members of a `UserProtocol` can send to each other only along its edges.
 
     Attributes:
         order: Every member once: clockwise around a ring, along a line, or along a grid's rows.
@@ -47,6 +48,18 @@ class Topology:
             raise ValueError(f"order={order!r}: must list every member exactly once")
         pairs = None if edges is None else tuple(_read_edge(edge, known) for edge in edges)
         vars(self).update(order=nodes, edges=pairs, directed=bool(directed))
+
+    @functools.cached_property
+    def _neighbours(self) -> dict[Label, set[Label]]:
+        """The nodes to which each member's edges lead. It is empty if ``edges`` is None."""
+        if self.edges is None:
+            return {}
+        found: dict[Label, set[Label]] = {node: set() for node in self.order}
+        for a, b in self.edges:
+            found[a].add(b)
+            if not self.directed:
+                found[b].add(a)
+        return found
 
     def renamed(self, old: Iterable[Label], new: Iterable[Label]) -> Topology:
         """Returns the same graph with ``new[i]`` in place of each node ``old[i]``."""

@@ -679,7 +679,7 @@ BAD: dict[str, tuple[Callable[[el.protocols.NodeContext], Any], str]] = {
     "nobody": (lambda ctx: ctx.send(9, "Ping"), "to=9: must be a node from 1 to 3"),
     "zero": (lambda ctx: ctx.send(0, "Ping"), "to=0: must"),
     "negative": (lambda ctx: ctx.send(-1, "Ping"), "to=-1: must"),
-    "itself": (lambda ctx: ctx.send(ctx.node, "Ping"), "to=2: must be an actor other than"),
+    "itself": (lambda ctx: ctx.send(ctx.node, "Ping"), "to=2: a node may send itself at most"),
     "truth": (lambda ctx: ctx.send(True, "Ping"), "to=True: must"),
     "text": (lambda ctx: ctx.send("1", "Ping"), "to='1': must"),  # type: ignore[arg-type]
     "kind": (lambda ctx: ctx.send(1, "Pong"), "kind='Pong': did you mean 'Ping'"),
@@ -1325,3 +1325,16 @@ def test_a_misspelt_handler_or_hook_is_named(wrong: str, right: str) -> None:
     value = {} if wrong == "invariant" else lambda self, ctx: None
     with pytest.warns(el.types.UsageWarning, match=f"{wrong}.* {right}"):
         type("Misspelt", (el.UserProtocol,), {"messages": ("Hello",), wrong: value})(3)
+
+
+def test_a_class_attribute_that_is_used_as_an_option_shows_the_constructor() -> None:
+    class Fixed(el.UserProtocol):
+        ttl_ms = 100
+
+    remedy = r"__init__\(self, nodes, ttl_ms="
+    with pytest.raises(ValueError, match=remedy):
+        Fixed(3, ttl_ms=5)  # type: ignore[call-arg]
+    with pytest.raises(ValueError, match=remedy):
+        Fixed(3).replace(ttl_ms=5)
+    with pytest.raises(ValueError, match=remedy):
+        el.sweep(Fixed(3), over={"ttl_ms": [5]})
