@@ -40,8 +40,10 @@ def test_a_long_queue_and_a_long_trace_warn() -> None:
     isolated = cluster.fork()
     isolated.isolate(1)
     isolated.run_for(100_000)
-    with pytest.warns(UsageWarning, match="node 1"):
-        cluster.run_for(100_000)
+    assert isolated.now == 100_000
+    with pytest.raises(UsageWarning, match="node 1"):
+        cluster.run_for(1_000_000)
+    assert cluster.now < 100_000
     with pytest.warns(UsageWarning, match="trace"):
         _ = cluster.trace
 

@@ -245,7 +245,7 @@ def test_the_checker_has_the_same_ballots() -> None:
         seen.update((node.ballot, node.promised) for node in state.nodes)
         return True
 
-    el.check(el.MultiPaxos(2), bounds=el.checker.Bounds(epoch=1), invariants=[note])
+    el.check(el.MultiPaxos(2), bounds=el.checker.Bounds(epoch=1, depth=6), invariants=[note])
     assert seen == {(None, None), ("1.1", "1.1"), ("1.2", "1.2")}
 
 
