@@ -11,6 +11,7 @@
 #include "electionlab/node/display.h"
 #include "electionlab/sim/action.h"
 
+#include "cluster_guard.h"
 #include "convert.h"
 #include "module.h"
 
@@ -123,6 +124,8 @@ struct BoundPending {
     PendingEvent event;
     const Description* description;
     NodeLabels labels;
+    py::object cluster = py::none();  // as in `BoundEvent`
+    std::int64_t rewinds = 0;
     py::object unpickled_fields{};  // a ballot would not survive the conversion to a `Value`
 
     [[nodiscard]] py::object fields() const {
@@ -205,7 +208,7 @@ py::object restore_event(bool is_pending, const py::list& numbers, const std::st
     if (!is_pending) {
         return py::cast(BoundEvent{filled(Event{}), &names, labels});
     }
-    return py::cast(BoundPending{filled(PendingEvent{}), &names, labels, fields});
+    return py::cast(BoundPending{filled(PendingEvent{}), &names, labels, py::none(), 0, fields});
 }
 
 }  // namespace
@@ -346,6 +349,8 @@ void bind_events(py::module_& m) {
         .def_property_readonly(
             "fields", [](const Q& e) { return e.fields(); },
             "The message's fields, or the scheduled action, as a dictionary.")
+        .def_readonly("_cluster", &Q::cluster, "A weak reference to the cluster, or None.")
+        .def_readonly("_rewinds", &Q::rewinds, "How often the cluster had gone back before.")
         .def(
             "__eq__", [](const Q& a, const Q& b) { return same_pending(a, b); }, py::is_operator())
         .def("__hash__",
@@ -367,12 +372,13 @@ void bind_events(py::module_& m) {
 }
 
 py::object pending_list(const Cluster& cluster) {
+    const py::weakref owner(python_object(cluster));
     py::list list;
     for (const PendingEvent& event : cluster.pending()) {
         PendingEvent shown = event;
         shown.fields = cluster.labels().labelled(event.fields);
-        list.append(
-            py::cast(BoundPending{std::move(shown), &cluster.description(), cluster.labels()}));
+        list.append(py::cast(BoundPending{std::move(shown), &cluster.description(),
+                                          cluster.labels(), owner, cluster.rewinds()}));
     }
     return list;
 }

@@ -202,6 +202,16 @@ class PendingEvent:
     def __repr__(self) -> str:
         ...
     @property
+    def _cluster(self) -> typing.Any:
+        """
+        A weak reference to the cluster, or None.
+        """
+    @property
+    def _rewinds(self) -> int:
+        """
+        How often the cluster had gone back before.
+        """
+    @property
     def about(self) -> int | str | None:
         """
         The peer that the timer is for, or None if it is for no peer.

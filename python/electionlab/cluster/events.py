@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 import textwrap
 from typing import Any
 
@@ -14,15 +15,31 @@ from electionlab.traces.read_only import fields_in_words
 _MAX_TRACED_EVENTS = 200_000
 
 
+def _unchanged_cluster(event: Event | PendingEvent) -> Any:
+    """Returns an event's cluster, or None if that is gone or has gone back since."""
+    cluster = event._cluster and event._cluster()
+    return cluster if cluster is not None and cluster._rewinds == event._rewinds else None
+
+
+def check_entry(cluster: Any, entry: object) -> None:
+    """Refuses a message from another history, if its number now belongs to a different one."""
+    if (
+        not isinstance(entry, PendingEvent)
+        or entry.kind != "message"
+        or _unchanged_cluster(entry) is cluster
+    ):
+        return
+    identity = operator.attrgetter("message_kind", "sender", "receiver", "fields")
+    if any(e.message == entry.message and identity(e) != identity(entry) for e in cluster.pending):
+        raise ValueError(
+            f"message={entry!r}: is from another cluster, or was undone; read pending again"
+        )
+
+
 def describe_event(event: Event) -> str:
     """Tells what happened, and also what the node did while the cluster's trace has the event."""
-    cluster = event._cluster and event._cluster()
-    if (
-        cluster is not None
-        and cluster._records
-        and cluster._rewinds == event._rewinds
-        and cluster.event_count <= _MAX_TRACED_EVENTS
-    ):
+    cluster = _unchanged_cluster(event)
+    if cluster is not None and cluster._records and cluster.event_count <= _MAX_TRACED_EVENTS:
         return textwrap.dedent(cluster.trace.describe(event))
     role = "" if event.node is None else f"; node {event.node} is then {event.role}"
     return f"{event.at_ms:.3f} ms  {event._sentence}{role}"

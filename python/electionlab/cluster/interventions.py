@@ -11,6 +11,7 @@ from electionlab import actions
 from electionlab._core import Event
 from electionlab._util.call_errors import explained
 from electionlab.actions import NodesLike
+from electionlab.cluster.events import check_entry
 
 P = ParamSpec("P")
 
@@ -22,6 +23,7 @@ def _as_method(
 
     @functools.wraps(make)
     def method(self: Interventions, /, *args: P.args, **kwargs: P.kwargs) -> Event:
+        check_entry(self, args[0] if args else kwargs.get("message"))
         return self.act(make(*args, **kwargs))
 
     itself = inspect.Parameter("self", inspect.Parameter.POSITIONAL_ONLY)

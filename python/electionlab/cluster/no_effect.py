@@ -72,6 +72,8 @@ def why_step_fails(cluster: Any, action: Mapping[str, Any], event: Event) -> str
             else "the node needs time, which run_for() lets pass"
         )
         return f"{event._sentence}; {cure}"
+    if kind == "tick" and event.node is not None and event.role == "down":
+        return f"node {event.node} is down, so only its clock has advanced"
     if kind not in ("start_election", "fire") or event.kind != "timer":
         return None
     if not isinstance(cluster.protocol, Protocol):

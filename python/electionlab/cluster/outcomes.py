@@ -317,6 +317,8 @@ def _node_rows(cluster: Cluster, nodes: list[Node]) -> list[dict[str, str]]:
         for value in shown["values"]:
             name = value["name"]
             row[f"{name} state" if name in row else name] = value["text"]
+        if shown["voted_for"] is not None:  # Pictures leave out a vote for oneself.
+            row.setdefault("voted for", str(shown["voted_for"]))
         rows.append(row)
     return rows
 

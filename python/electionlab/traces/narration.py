@@ -64,7 +64,9 @@ def narrate_event(trace: Trace, rows: Iterable[int]) -> Iterator[str]:
     # The next line says the same, and names the message instead of its number.
     if len(rows) > 1 and trace[rows[0]].action in ("deliver", "drop"):
         del rows[0]
-    for line in _merge_sends(trace, rows):
+    for line, repeats in itertools.groupby(_merge_sends(trace, rows)):
+        if (times := len(list(repeats))) > 1:
+            line += f" ({times:,} times)"
         # An indented line describes an effect of the event above it and has the same timestamp.
         # So replace the repeated timestamp with spaces.
         detail = _DETAIL_LINE.fullmatch(line)

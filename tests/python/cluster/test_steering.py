@@ -122,6 +122,17 @@ def test_pending_is_a_list_with_a_row_for_each_event() -> None:
     assert (page.count("<tr>"), page.count("<a>")) == (len(pending) + 1, 0)
 
 
+def test_an_entry_from_another_history_never_stands_for_a_different_message() -> None:
+    cluster = asking()
+    entry = cluster.pending[0]
+    assert cluster.fork().deliver(entry).sender == 1
+    cluster.undo()
+    cluster.start_election(3)
+    for step in (cluster.deliver, cluster.peek, cluster.fork().drop):
+        with pytest.raises(ValueError, match="undone"):
+            step(entry)
+
+
 def test_a_printed_event_tells_its_own_effects_and_never_those_of_another() -> None:
     cluster = asking()
     event = cluster.deliver("VoteRequest", 1, 2)
