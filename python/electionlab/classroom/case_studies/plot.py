@@ -63,8 +63,14 @@ def _draw_panel(result: CaseResult, panel: Panel, ax: Axes) -> None:
     else:
         trace = result.clusters[panel.cluster].trace
         if panel.messages:
+            # The panels compare durations, so their time must run evenly.
             plot_space_time(
-                trace, ax=ax, start_ms=panel.start_ms, end_ms=panel.end_ms, kinds=panel.kinds
+                trace,
+                ax=ax,
+                start_ms=panel.start_ms,
+                end_ms=panel.end_ms,
+                kinds=panel.kinds,
+                zoom=False,
             )
         else:
             plot_roles(trace, ax=ax, start_ms=panel.start_ms, end_ms=panel.end_ms)
