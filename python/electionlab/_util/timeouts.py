@@ -29,6 +29,5 @@ TIMEOUTS: dict[str, tuple[str, ...]] = {
 #: that nothing happens unless a step of the run says so.
 NEVER_MS = 4e8
 
-#: The actions that do at once what would otherwise take time. Pictures draw the events of such an
-#: instant side by side.
+#: The actions that do at once what would otherwise take time.
 SKIPS_TIME = ("deliver", "fire", "tick", "send")

@@ -99,8 +99,9 @@ class SpreadTrace(Trace):
 def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:
     """Returns the rows of each instant whose events only their order tells apart.
 
-    Faults alone, such as two crashes, are meant to be simultaneous, and the time after them shows
-    their effects. The rows of an instant begin with its first action.
+    The order matters if a message is delivered, or if time is skipped and a node acts twice. Other
+    actions, such as two crashes or the timeouts of two nodes, are meant to be simultaneous, and the
+    time after them shows their effects. The rows of an instant begin with its first action.
     """
     c = trace._columns
     times, is_action = c["time_ns"], c["kind"] == trace._row_kinds.index("action")
@@ -110,6 +111,10 @@ def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:
     found = []
     for at_ns in np.unique(times[is_action & (skips | sends | (trace.end_ms == 0))]):
         rows = np.flatnonzero(times == at_ns)
-        if c["step"][rows[0]] != c["step"][rows[-1]]:
-            found.append(rows[is_action[rows].argmax() :])
+        actions = rows[is_action[rows]]
+        nodes = [node for node in c["node"][actions].tolist() if node]
+        delivers = _core.action_kinds.index("deliver") in c["detail"][actions]
+        matters = delivers or len(set(nodes)) < len(nodes) or at_ns / 1e6 == trace.end_ms
+        if matters and c["step"][rows[0]] != c["step"][rows[-1]]:
+            found.append(rows[rows >= actions[0]])
     return found

@@ -105,12 +105,15 @@ def test_a_sequence_diagram_has_a_partition_that_begins_and_ends_between_steps()
     assert text.index("partition") < text.index("lost, cut") < text.index("healed")
 
 
-def test_simultaneous_faults_stay_simultaneous() -> None:
+@pytest.mark.parametrize(("second", "scale"), [(4, "linear"), (3, "function")])
+def test_actions_are_simultaneous_unless_one_node_acts_twice(second: int, scale: str) -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
     cluster.crash(1)
     cluster.crash(2)
+    cluster.fire(3, "election")
+    cluster.fire(second, "election")
     cluster.run_for(100)
-    assert cluster.trace.plot_roles(ax=axes()).get_xscale() == "linear"
+    assert cluster.trace.plot_roles(ax=axes()).get_xscale() == scale
 
 
 @pytest.mark.parametrize("family", FAMILIES)

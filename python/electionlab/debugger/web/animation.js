@@ -68,7 +68,7 @@ export class RunAnimation {
     findSteps() {
         const { rows } = this.recorded, { all, room } = this.steps;
         const actions = rows.filter((row) => row.action)
-            .map(({ step, time_ns: ns, action }) => ({ event: step, ms: ns / 1e6, action }));
+            .map((row) => ({ ...row, event: row.step, ms: row.time_ns / 1e6 }));
         return new Steps(actions, all.length ? room : typicalFlight(rows));
     }
 

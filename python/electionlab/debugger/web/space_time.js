@@ -58,7 +58,7 @@ export class Diagram extends Pane {
     // The diagram goes by moments. A step keeps its room once the user zooms, so it is zoomed too.
     findSteps() {
         const actions = this.state.timeline.marks.filter((mark) => mark[4])
-            .map(([event, ms, , , action]) => ({ event, ms, action }));
+            .map(([event, ms, node, , action]) => ({ event, ms, node, action }));
         this.steps = new Steps(actions,
             this.zoomed ? this.steps.room : this.windowMs / STEPS_PER_WINDOW);
     }

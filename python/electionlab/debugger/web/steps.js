@@ -4,17 +4,24 @@
 import { bisect } from "./elements.js";
 import { ticksOf } from "./lanes.js";
 
+// Two crashes, or the timeouts of two nodes, are meant to be simultaneous; see traces/steps.py.
+function orderMatters(actions) {
+    const nodes = actions.map(({ node }) => node).filter(Boolean);
+    const actsTwice = new Set(nodes).size < nodes.length;
+    return actions.some(({ action }) =>
+        action === "deliver" || (actsTwice && SKIPS_TIME.includes(action)));
+}
+
 export class Steps {
-    // `actions` are {event, ms, action} in order, and `room` is what a step gets, in milliseconds.
+    // `actions` are {event, ms, node, action} in order. A step gets `room` milliseconds.
     constructor(actions = [], room = 0) {
         this.room = room;
         this.all = [];
         for (let i = 0, next = 0; i < actions.length; i = next) {
             const { ms, event: first } = actions[i];
             while (actions[next]?.ms === ms) next++;
-            // Faults alone are meant to be simultaneous, and a single step has its own time.
-            const isSteered = (next - i > 1 || ms === 0) &&
-                actions.slice(i, next).some(({ action }) => SKIPS_TIME.includes(action));
+            // A single step has a time of its own, unless the nodes start at that time.
+            const isSteered = (next - i > 1 || ms === 0) && orderMatters(actions.slice(i, next));
             for (let event = first; isSteered && event <= actions[next - 1].event; event++) {
                 this.all.push({ event, ms, moment: ms + room * (this.all.length + 1) });
             }
