@@ -103,6 +103,9 @@ def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:
     actions, such as two crashes or the timeouts of two nodes, are meant to be simultaneous, and the
     time after them shows their effects. The rows of an instant begin with its first action.
     """
+    # Only the model checker configures this. It gives its steps their times and numbers itself.
+    if "stopped_clocks" in trace.recipe["config"]:
+        return []
     c = trace._columns
     times, is_action = c["time_ns"], c["kind"] == trace._row_kinds.index("action")
     skips = np.isin(c["detail"], [_core.action_kinds.index(name) for name in SKIPS_TIME])

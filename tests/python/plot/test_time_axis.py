@@ -129,6 +129,11 @@ def test_the_plain_plot_gives_an_election_in_a_long_run_room(family: Any) -> Non
     assert np.diff(places(ax, [agreed - 5, agreed])) > 0.02  # on an even axis, it is 0.002
 
 
+def test_the_two_runs_of_a_timed_exhibit_share_an_even_axis() -> None:
+    panels = el.museum.run("no-prevote").plot(ax=[axes(), axes()])
+    assert [ax.get_xscale() for ax in panels] == ["linear", "linear"]
+
+
 def test_routine_messages_are_left_out_before_an_election_is() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=3)
     cluster.run_for(2000)
