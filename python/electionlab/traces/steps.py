@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
-from electionlab._util.timeouts import SKIPS_TIME
+from electionlab._util.timeouts import NEVER_MS, SKIPS_TIME
 from electionlab.model.topology import Topology
 from electionlab.traces.trace import Trace
 
@@ -103,10 +103,10 @@ def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:
     actions, such as two crashes or the timeouts of two nodes, are meant to be simultaneous, and the
     time after them shows their effects. The rows of an instant begin with its first action.
     """
-    # Only the model checker configures this. It gives its steps their times and numbers itself.
-    if "stopped_clocks" in trace.recipe["config"]:
-        return []
     c = trace._columns
+    # The model checker, whose messages never arrive on their own, times its steps itself.
+    if trace.end_ms and ((c["other_ns"] - c["time_ns"]) / 1e6 >= NEVER_MS).any():
+        return []
     times, is_action = c["time_ns"], c["kind"] == trace._row_kinds.index("action")
     skips = np.isin(c["detail"], [_core.action_kinds.index(name) for name in SKIPS_TIME])
     # No time follows the last instant, so the messages that an action sends there need room too.
