@@ -144,6 +144,7 @@ def along(start: Points, end: Points, width: float) -> list[Place]:
         return []
     dx, dy = (end - start) / length * (1 if end[0] >= start[0] else -1)
     slack, away = (1 - width / length) / 2, style.FONT_SIZE / 2 + 2
-    spots = [start + (0.5 + k * slack) * (end - start) for k in (0, -0.4, 0.4, -0.8, 0.8)]
+    shifts = (0, -0.4, 0.4, -0.8, 0.8, -0.6, 0.6, -0.92, 0.92)
+    spots = [start + (0.5 + k * slack) * (end - start) for k in shifts]
     angle = math.degrees(math.atan2(dy, dx))
     return [(x - side * dy, y + side * dx, angle) for x, y in spots for side in (away, -away)]

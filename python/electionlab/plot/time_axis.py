@@ -17,7 +17,7 @@ from electionlab.traces.steps import Steps
 
 # As fractions of the axis: the width that a step and an arrow of an election get if there is
 # room, and the most that all steps and elections together may take.
-_STEP, _ARROW, _MOST = 0.07, 0.15, 0.74
+_STEP, _ARROW, _MOST = 0.07, 0.2, 0.74
 # If arrows are at least this wide, an even axis is worth more than wider arrows.
 _READABLE = 0.04
 _STEPS_COLOUR = "#F3F1F8"
