@@ -81,6 +81,7 @@ class Room:
         places: Iterable[Place],
         *,
         crossing: float = 0.0,
+        margin: float = 1.5,
         size: float = style.FONT_SIZE,
         **options: Any,
     ) -> bool:
@@ -90,10 +91,11 @@ class Room:
             text: One line, which `style.plain` has prepared.
             places: The possible places. Of equally free ones, the first is used.
             crossing: How many lines the text may cover. It never covers a symbol or other text.
+            margin: The free space before and after the text, in points.
             size: The font size.
             options: As for `matplotlib.text.Text`.
         """
-        half = width_of(text, size, options.get("weight", "normal")) / 2 + 1.5, size / 2 + 0.5
+        half = width_of(text, size, options.get("weight", "normal")) / 2 + margin, size / 2 + 0.5
         grid = np.mgrid[-half[0] : half[0] + 0.1, -half[1] : half[1] + 0.1].reshape(2, -1).T
         best, lowest = None, (crossing + 0.25) * size * LINE
         for x, y, angle in places:

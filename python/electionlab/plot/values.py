@@ -165,11 +165,14 @@ def write_value(room: Room, lanes: Lanes, node: int, name: str, samples: Sequenc
         half = max(lanes.half_height(node, start), lanes.half_height(node, end - 1e-6))
         (left, above), (right, below) = room.points([(start, y - half), (end, y + half)])
         size = style.FONT_SIZE - 1
-        middle = left + width_of(shown, size) / 2 + 3
+        middle = left + width_of(shown, size) / 2 + 5
         look: dict[str, Any] = {"color": style.SOFT_INK, "gid": "value"}
         # The text should begin where the value does, so later places are only a second choice.
         for shifts in ((0, 6), range(12, int(min(right - left, 60)), 12)):
-            heights = above + 6.5, below - 6.5
+            # The outer two heights clear the epoch that is written on a follower's line.
+            heights = above + 6.5, below - 6.5, above + 11, below - 11
             places = [(middle + shift, height, 0.0) for shift in shifts for height in heights]
-            if room.write(shown, places, crossing=1, size=size, **look):
+            # A text that lies mostly after its value has ended would describe the wrong state.
+            places = [place for place in places if place[0] < right]
+            if room.write(shown, places, crossing=1, margin=4, size=size, **look):
                 break

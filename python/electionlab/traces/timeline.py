@@ -548,10 +548,22 @@ def view_changes(trace: Trace) -> list[tuple[int, float]]:
 
 
 def expiries(trace: Trace) -> list[tuple[int, float, str]]:
-    """Returns (node, time in ms, name of the timer) for each timer that expires."""
-    c, names = trace._columns, trace._timers
-    rows = _rows_of_kinds(trace, "timer").tolist()
-    return [(int(c["node"][r]), c["time_ns"][r] / 1e6, names[c["timer"][r]]) for r in rows]
+    """Returns (node, time in ms, a few words) for each step by hand in which timers expire.
+
+    The words name the timers. A service has no role that shows the effect, so its note is used.
+    """
+    c = trace._columns
+    timers: dict[tuple[int, float], dict[str, None]] = {}
+    notes: dict[tuple[int, float], str] = {}
+    for row in _rows_of_kinds(trace, "timer", "note").tolist():
+        key = int(c["node"][row]), c["time_ns"][row] / 1e6
+        if trace._step_at(key[1]) is None:
+            continue
+        if trace[row].kind == "timer":
+            timers.setdefault(key, {})[f"{trace[row].timer} timer"] = None
+        elif key in timers and key[0] > trace.nodes:
+            notes.setdefault(key, trace._text(row))
+    return [(*key, notes.get(key) or ", ".join(own)) for key, own in timers.items()]
 
 
 def polls(trace: Trace) -> set[int]:

@@ -74,6 +74,15 @@ def test_a_time_range_includes_the_steps_at_its_ends() -> None:
         assert arrows(trace.plot(ax=axes(), **part), "lead") == 1
 
 
+def test_a_step_labels_each_arrow_and_its_timers_once() -> None:
+    cluster = el.Cluster(el.Raft(2), seed=1, initial_leader=1)
+    cluster.run_for(20)
+    cluster.tick(1, 160)
+    cluster.deliver("Heartbeat", 1, 2)
+    texts = texts_of(cluster.trace.plot(ax=axes(), start_ms=20)).splitlines()
+    assert texts.count("heartbeat timer") == texts.count("heartbeat") == 1
+
+
 def test_a_gif_shows_steps_one_after_another(tmp_path: Path) -> None:
     with Image.open(steered()[0].trace.animate(tmp_path / "run.gif", seconds=0.8)) as gif:
         assert gif.n_frames == 8
