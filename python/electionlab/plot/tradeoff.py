@@ -368,7 +368,7 @@ class _Chart:
             else:
                 spots = [spot for spot in spots if mark.is_best or clearance(spot) > near + 1]
             places = [(x, y, 0.0) for x, y in sorted(spots, key=clearance, reverse=True)]
-            look = {"weight": weight, "color": colour, "gid": "label"}
+            look: dict[str, Any] = {"weight": weight, "color": colour, "gid": "label"}
             if free.write(text, places, crossing=crossing, size=size, **look):
                 if gap > near:
                     tip = end(free.points(ax.texts[-1].get_position())[0])
