@@ -171,7 +171,7 @@ def report_run(
     # Save the plot first. If the output is piped to a program such as `head`, printing can end the
     # command with a broken pipe, and the plot must not be lost then.
     if plot is not None:
-        save_plot(lambda: cluster.trace.plot(zoom=True), plot)
+        save_plot(lambda: cluster.trace.plot(), plot)
     try:
         _print_run(cluster, outcome, as_json=as_json, quiet=quiet, show_routine=show_routine)
         sys.stdout.flush()

@@ -204,7 +204,7 @@ def run(
             # The rows can still be shown, but the outcome and the measures need the engine.
             rows = read_only(file, error)
             if plot is not None:
-                save_plot(lambda: rows.plot(zoom=True), plot)
+                save_plot(rows.plot, plot)
             if not (as_json or quiet):
                 typer.echo("The file does not replay, so nothing has verified these rows.\n")
                 typer.echo("\n".join(narrate(rows, routine=show_routine)))

@@ -17,6 +17,7 @@ import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util.labels import Label
+from electionlab._util.text import duration
 from electionlab._util.validation import meant
 
 if TYPE_CHECKING:
@@ -550,20 +551,27 @@ def view_changes(trace: Trace) -> list[tuple[int, float]]:
 def expiries(trace: Trace) -> list[tuple[int, float, str]]:
     """Returns (node, time in ms, a few words) for each step by hand in which timers expire.
 
-    The words name the timers. A service has no role that shows the effect, so its note is used.
+    The words name the timers, or the time that a tick adds. A service has no role that shows the
+    effect, so its note is used.
     """
     c = trace._columns
     timers: dict[tuple[int, float], dict[str, None]] = {}
     notes: dict[tuple[int, float], str] = {}
-    for row in _rows_of_kinds(trace, "timer", "note").tolist():
+    ticks: dict[tuple[int, float], str] = {}
+    for row in _rows_of_kinds(trace, "timer", "note", "action").tolist():
         key = int(c["node"][row]), c["time_ns"][row] / 1e6
         if trace._step_at(key[1]) is None:
             continue
-        if trace[row].kind == "timer":
-            timers.setdefault(key, {})[f"{trace[row].timer} timer"] = None
-        elif key in timers and key[0] > trace.nodes:
+        if (entry := trace[row]).action == "tick":
+            ticks[key] = f"clock +{duration(entry.fields.get('for_ms', 0), precise=True)}"
+        elif entry.kind == "timer":
+            timers.setdefault(key, {})[f"{entry.timer} timer"] = None
+        elif entry.kind == "note" and key in timers and key[0] > trace.nodes:
             notes.setdefault(key, trace._text(row))
-    return [(*key, notes.get(key) or ", ".join(own)) for key, own in timers.items()]
+    return [
+        (*key, ": ".join(filter(None, (ticks.get(key), notes.get(key)))) or ", ".join(timers[key]))
+        for key in {**timers, **ticks}
+    ]
 
 
 def polls(trace: Trace) -> set[int]:

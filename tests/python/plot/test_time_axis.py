@@ -170,3 +170,15 @@ def test_a_stopped_message_ends_at_the_one_line_of_the_partition(family: Any, le
     ax = cluster.trace.plot(ax=axes())
     (line,) = artists(ax, "cut-line")[0].get_segments()
     assert {round(y, 6) for _, y in artists(ax, "lost-cut")[0].get_offsets()} == {line[0, 1]}
+
+
+def test_a_tick_and_the_routine_message_that_deposes_a_leader_are_named() -> None:
+    cluster = el.Cluster(el.Raft(3), initial_leader=1, seed=1)
+    cluster.start_election(2)
+    cluster.tick(1, 60)
+    cluster.deliver("Heartbeat", 1, 2)
+    cluster.deliver("HeartbeatReply", 2, 1)
+    texts = cluster.trace.plot().texts
+    assert any("60 ms" in text.get_text() for text in texts)
+    labels = [text.get_text() for text in texts if text.get_gid() == "message-name"]
+    assert any(label.startswith("term 2") for label in labels)
