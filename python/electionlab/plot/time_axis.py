@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.ticker import MaxNLocator
+from matplotlib.ticker import FixedLocator, MaxNLocator
 
 from electionlab.plot import style
 from electionlab.plot.room import width_of
@@ -20,7 +20,27 @@ from electionlab.traces.steps import Steps
 _STEP, _ARROW, _MOST = 0.07, 0.2, 0.74
 # If arrows are at least this wide, an even axis is worth more than wider arrows.
 _READABLE = 0.04
+# The least width of the wait between two stretched periods, which would merge in a long run.
+_GAP = 0.025
 _STEPS_COLOUR = "#F3F1F8"
+
+
+class _Ticks(FixedLocator):
+    """Chosen ticks and their texts. A user who zooms in between them gets round numbers."""
+
+    def __init__(self, times: list[float], texts: list[str]) -> None:
+        super().__init__(times)
+        self._texts = dict(zip(times, texts, strict=True))
+
+    def __call__(self) -> Any:
+        assert self.axis is not None
+        start, end = self.axis.get_view_interval()
+        if sum(start <= at <= end for at in self._texts) >= 2:
+            return super().__call__()
+        return MaxNLocator(5).tick_values(start, end)
+
+    def text(self, at_ms: float, _position: int | None) -> str:
+        return self._texts.get(at_ms) or f"{at_ms:,.10g}"
 
 
 class TimeAxis:
@@ -66,6 +86,8 @@ class TimeAxis:
             self.factor = max(round(float(f"{factor:.2g}")), 1)
         self._is_stretched = busy & (self.factor > 1)
         widths[busy] *= self.factor
+        quiet, least = ~busy & ~by_hand, min(_GAP * widths.sum(), widths.mean() / 4)
+        widths[quiet] = np.clip(least, widths[quiet], widths[quiet] * self.factor)
         for part, share in ((by_hand, for_steps), (~by_hand, 1 - for_steps)):
             widths[part] *= share / (widths[part].sum() or 1)
         # Arrows and labels may reach beyond the ends.
@@ -124,7 +146,9 @@ class TimeAxis:
         first, last = self.times[0], self.times[-1]
         even = [at for at in MaxNLocator(5).tick_values(first, last) if first < at < last]
         ticks += [(at, style.digits(at)) for at in (first, last, *faults_ms, *starts, *ends, *even)]
-        ax.set_xticks(*self._fitting(ax, ticks))
+        locator = _Ticks(*self._fitting(ax, ticks))
+        ax.xaxis.set_major_locator(locator)
+        ax.xaxis.set_major_formatter(locator.text)
 
     def _fitting(
         self, ax: Axes, ticks: Sequence[tuple[float, str]]

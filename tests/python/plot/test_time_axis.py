@@ -80,7 +80,7 @@ def test_a_step_labels_each_arrow_and_its_timers_once() -> None:
     cluster.tick(1, 160)
     cluster.deliver("Heartbeat", 1, 2)
     texts = texts_of(cluster.trace.plot(ax=axes(), start_ms=20)).splitlines()
-    assert texts.count("heartbeat timer") == texts.count("heartbeat") == 1
+    assert texts.count("clock +160 ms") == texts.count("heartbeat") == 1
 
 
 def test_a_gif_shows_steps_one_after_another(tmp_path: Path) -> None:
@@ -182,3 +182,16 @@ def test_a_tick_and_the_routine_message_that_deposes_a_leader_are_named() -> Non
     assert any("60 ms" in text.get_text() for text in texts)
     labels = [text.get_text() for text in texts if text.get_gid() == "message-name"]
     assert any(label.startswith("term 2") for label in labels)
+
+
+def test_a_stretched_axis_survives_a_long_run_a_new_range_and_a_shared_axis() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run_for(1000)
+    cluster.crash("leader")
+    cluster.run_for(60_000)
+    ax = cluster.trace.plot()
+    assert np.diff(places(ax, [300, 1100]))[0] > 0.015
+    ax.set_xlim(500, 800)
+    assert sum(500 <= at <= 800 for at in ax.get_xticks()) >= 3
+    shared = ax.figure.add_subplot(sharex=ax.figure.add_subplot())
+    assert cluster.trace.plot(ax=shared).get_xscale() == "linear"
