@@ -26,28 +26,37 @@ def short_wait(protocol: Any, config: Mapping[str, Any]) -> str:
     wait_ms, is_alone = facts["reply_timeout_ms"], protocol.nodes == 1 and facts["members_talk"]
     if not wait_ms or is_alone:
         return ""
+    option = facts["reply_timeout_option"]
+    if own := [given[option] for given in config.get("options", {}).values() if option in given]:
+        waits = [ms for ms in own if isinstance(ms, (int, float)) and ms > 0]
+        wait_ms = min(waits if len(waits) >= protocol.nodes else [wait_ms, *waits])
     # This bound usually saves looking at every pair of nodes.
     if 2 * worst_link(config["network"])[0] <= wait_ms:
         return ""
-    if (trip_ms := _longest_round_trip_ms(config["network"], protocol.nodes)) <= wait_ms:
+    if (trip_ms := _longest_round_trip_ms(config["network"], protocol)) <= wait_ms:
         return ""
     return (
         f"a node waits {duration(wait_ms)} for an answer, but a round trip can take "
-        f"{duration(trip_ms)}. Try a longer {facts['reply_timeout_option'] or 'timeout'}"
+        f"{duration(trip_ms)}. Try a longer {option or 'timeout'}"
     )
 
 
-def _longest_round_trip_ms(network: Mapping[str, Any], nodes: int) -> float:
-    """Adds up the two directions of each link, whose delays may differ."""
+def _longest_round_trip_ms(network: Mapping[str, Any], protocol: Protocol) -> float:
+    """Adds up the two directions of each link that the election uses. Their delays may differ."""
+    nodes, members, talk = protocol.nodes, set(protocol.labels), protocol.facts["members_talk"]
     default = {**network, "links": ()}
     default_ms = worst_link(default)[0]
     delays: dict[tuple[Any, ...], float] = {}
     for own in network.get("links", ()):
         ends = (end if isinstance(end, list) else [end] for end in (own["from"], own["to"]))
         delay_ms = worst_link({**default, **own["link"]})[0]
-        delays |= {(a, b): delay_ms for a, b in itertools.product(*ends) if a != b}
+        delays |= {
+            (a, b): delay_ms
+            for a, b in itertools.product(*ends)
+            if a != b and ({a, b} <= members) == talk
+        }
     trips = [delay_ms + delays.get((b, a), default_ms) for (a, b), delay_ms in delays.items()]
-    if len(delays) < nodes * (nodes - 1):
+    if len(delays) < nodes * (nodes - 1 if talk else 2):
         trips.append(2 * default_ms)
     return max(trips, default=2 * default_ms)
 

@@ -70,3 +70,14 @@ def test_labels_that_sort_against_their_numbers_warn_if_rank_decides(protocol: A
     protocol(["P09", "P10"])
     protocol(["a10", "b9"])
     el.Raft(["P9", "P10"])
+
+
+def test_the_wait_is_each_nodes_own_and_only_the_links_of_the_election_count() -> None:
+    with pytest.warns(UsageWarning, match="5 ms"):
+        el.Cluster(el.Bully(3), options={1: {"answer_timeout_ms": 5}})
+    el.Cluster(el.Bully(2), network=SLOW, options={n: {"answer_timeout_ms": 130} for n in (1, 2)})
+    slow = el.Link(one_way_delay_ms=500)
+    el.Cluster(el.Bully(3), resource=el.Resource(), network=el.Network(links={(1, 4): slow}))
+    el.Cluster(el.Lease(3), network=el.Network(links={(1, 2): slow}))
+    with pytest.warns(UsageWarning):
+        el.Cluster(el.Lease(3), network=el.Network(links={(1, 4): slow}))
