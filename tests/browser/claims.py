@@ -232,9 +232,9 @@ CLAIMS: dict[str, Callable[..., Any]] = {
     r"^Node (\d) finds that the lease of node (\d) has run out, so it tries to take it\.":
         takes_lease,
     r"^Node (\d) has written its name into the record, so ":
-        lambda e, n: e.found("deliver", node=n, message_kind="WriteReply", written=True),
+        lambda e, n: e.found("deliver", node=n, message_kind="UpdateReply", written=True),
     r"^The record has changed since node (\d) read it, so the .* refuses its write\.":
-        lambda e, n: e.found("send", peer=n, message_kind="WriteReply", written=False),
+        lambda e, n: e.found("send", peer=n, message_kind="UpdateReply", written=False),
 }  # fmt: skip
 #: These claims must hold for as long as their caption is on the screen.
 LASTING_CLAIMS: dict[str, Callable[..., Any]] = {

@@ -25,7 +25,7 @@ EL_SMALL Value with_leaves(const Value& value, const Change& change) {
         }
         return items;
     }
-    if (const auto* dict = value.get_if<Dict>()) {
+    if (const auto* dict = value.get_if<Dict>(); dict != nullptr && !value.is_ballot()) {
         Dict items;
         for (const auto& [key, item] : *dict) {
             items.emplace_back(key, with_leaves(item, change));

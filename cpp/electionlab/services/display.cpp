@@ -154,10 +154,8 @@ Display display_with_workload(const Display* election) {
     if (election != nullptr) {
         all.labels = election->labels;
     }
-    // The Kubernetes API server has a WriteReply too, whose answer is called `written`.
     static constexpr auto answer = [](const ShownField& m, const Value&) {
-        return m["accepted"] || m["written"] ? MessageLabel{yes, "ok"}
-                                             : MessageLabel{no, "refused"};
+        return m["accepted"] ? MessageLabel{yes, "ok"} : MessageLabel{no, "refused"};
     };
     // A write that the resource accepts may be stale, so its reply must not look like success.
     const auto write_reply = [](const ShownField& m, const Value& options) {

@@ -21,6 +21,10 @@ class Ballot(str):
     type that text wherever a ballot is expected. Unlike other text, ballots are ordered by round
     and then by node. None, which stands for no ballot, is below all of them.
 
+    The tables of a trace keep this order in a categorical column, which can be compared only with a
+    ballot that occurs in it. In a table of your own, pandas may sort ballots as text. The integer
+    ``epoch`` has the right order everywhere.
+
     Attributes:
         round: The round, counted from 1.
         node: The label of the node that owns the ballot.

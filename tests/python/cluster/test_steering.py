@@ -15,7 +15,7 @@ import pandas as pd
 import pytest
 
 import electionlab as el
-from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.types import Ballot, Event, UsageWarning
 
 every_protocol = pytest.mark.parametrize("make", PROTOCOLS.values(), ids=list(PROTOCOLS))
@@ -288,3 +288,9 @@ def test_a_wait_for_a_condition_gives_up_when_the_other_waits_do(make: Any, wait
         assert not cluster.run(**wait)
     assert cluster.now == limit
     assert cluster.run(lambda c: c.now > 2.1 * limit, within_ms=2 * limit)
+
+
+@pytest.mark.parametrize("make", Protocol.__subclasses__())
+def test_no_two_messages_or_timers_share_a_name_even_with_a_resource(make: Any) -> None:
+    for names in ([kind["name"] for kind in make.about["messages"]], make.about["timers"]):
+        assert len(set(names)) == len(names)

@@ -96,6 +96,7 @@ def test_paxos_shows_ballots_as_round_and_node() -> None:
         "chosen": "20",
     }
     assert snapshot(cluster)["nodes"]["1"]["epoch_text"] == "1.20"
+    assert snapshot(cluster)["nodes"]["1"]["disk"]["promised"] == "1.20"
     assert cluster.trace.epoch_text(cluster.node(10).epoch) == "1.20"
 
 

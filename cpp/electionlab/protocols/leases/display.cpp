@@ -118,8 +118,8 @@ const Display& kubernetes_lease_display() {
                    {"Create", entries, "create"},
                    {"Update", entries, "holder {record.holder}", "record.holder"},
                    {"Update", entries, "release"},
-                   {"WriteReply", yes, "ok", "written"},
-                   {"WriteReply", no, "refused"}},
+                   {"UpdateReply", yes, "ok", "written"},
+                   {"UpdateReply", no, "refused"}},
         .compute = kubernetes_values};
     return display;
 }

@@ -314,7 +314,7 @@ void KubernetesLease::store(State& s, NodeId from, std::int64_t request, bool al
             "record has changed since it was read",
             from);
     }
-    effects.send(from, WriteReply{request, allowed, s.disk.resource_version});
+    effects.send(from, UpdateReply{request, allowed, s.disk.resource_version});
 }
 
 // --- an elector: tryAcquireOrRenew --------------------------------------------------------------
@@ -390,7 +390,7 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m
     update(s, ctx, Step::update, record, effects);
 }
 
-void KubernetesLease::on(State& s, const Context& ctx, NodeId, const WriteReply& m,
+void KubernetesLease::on(State& s, const Context& ctx, NodeId, const UpdateReply& m,
                          Effects& effects) {
     const Step step = s.memory.step;
     if (step == Step::none || step == Step::get || m.request != s.memory.request) {

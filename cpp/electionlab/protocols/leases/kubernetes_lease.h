@@ -138,13 +138,13 @@ struct KubernetesLease {
         Record record;
         EL_FIELDS(Update, request, resource_version, record)
     };
-    struct WriteReply {
+    struct UpdateReply {
         std::int64_t request = 0;
         bool written = false;  ///< false if the write was rejected as a conflict
         std::int64_t resource_version = 0;
-        EL_FIELDS(WriteReply, request, written, resource_version)
+        EL_FIELDS(UpdateReply, request, written, resource_version)
     };
-    using Message = std::variant<Get, GetReply, Create, Update, WriteReply>;
+    using Message = std::variant<Get, GetReply, Create, Update, UpdateReply>;
 
     // --- commands ---
     /// Tells a member to stop its election loop. This models a Go program that cancels its context
@@ -241,7 +241,7 @@ struct KubernetesLease {
                       const Record& record, Effects& effects);
     // --- a member ---
     static void on(State& s, const Context& ctx, NodeId from, const GetReply& m, Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const WriteReply& m,
+    static void on(State& s, const Context& ctx, NodeId from, const UpdateReply& m,
                    Effects& effects);
     static void run(State& s, const Context& ctx, Effects& effects);
     static void try_acquire_or_renew(State& s, const Context& ctx, Effects& effects);

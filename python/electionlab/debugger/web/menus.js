@@ -12,6 +12,7 @@ function typedValue(text) {
     const list = /^\[([^[\]{}"]+)\]$/.exec(text);
     if (list?.[1].trim()) return list[1].split(",").map((item) => typedValue(item.trim()));
     if (text === "None") return null;
+    if (/^'.*'$/.test(text)) return text.slice(1, -1);
     if (/^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))) return text;
     try {
         return JSON.parse(text.replace(/^(True|False)$/, (word) => word.toLowerCase()));

@@ -54,7 +54,7 @@ struct Elector : Machine<K> {  // member 1 of two; node 3 is the API server
         receives(clock_ms, K::GetReply{0, true, version, record});
     }
     void wrote(std::int64_t clock_ms, bool written, std::int64_t version) {
-        receives(clock_ms, K::WriteReply{0, written, version});
+        receives(clock_ms, K::UpdateReply{0, written, version});
     }
     [[nodiscard]] bool leads() const { return K::view(state, at(0)).leads(); }
     [[nodiscard]] Record updates(std::int64_t version) {
@@ -228,7 +228,7 @@ TEST_CASE("kubernetes_lease: a reply to a request from before a restart is ignor
     elector.restart();
     elector.receives(25, K::GetReply{});
     CHECK(elector.sent<K::Create>().size() == 1);
-    elector.receive(3, K::WriteReply{earlier, true, 1});
+    elector.receive(3, K::UpdateReply{earlier, true, 1});
     CHECK_FALSE(elector.leads());
 }
 
@@ -254,21 +254,21 @@ TEST_CASE("kubernetes_lease: the API server accepts an update only for the curre
     Machine<K> server(3, 2);
     server.start();
     const auto written = [&] {
-        const auto replies = server.sent<K::WriteReply>();
+        const auto replies = server.sent<K::UpdateReply>();
         REQUIRE(replies.size() == 1);
         CHECK(server.effects.persists() == replies[0].second.written);
         return replies[0].second;
     };
     server.receive(1, K::Update{1, 0, record_of(1, 0)});
-    CHECK(written() == K::WriteReply{1, false, 0});
+    CHECK(written() == K::UpdateReply{1, false, 0});
     server.receive(1, K::Create{2, record_of(1, 0)});
-    CHECK(written() == K::WriteReply{2, true, 1});
+    CHECK(written() == K::UpdateReply{2, true, 1});
     server.receive(2, K::Create{3, record_of(2, 0)});
-    CHECK(written() == K::WriteReply{3, false, 1});
+    CHECK(written() == K::UpdateReply{3, false, 1});
     server.receive(2, K::Update{4, 1, record_of(2, 1)});
-    CHECK(written() == K::WriteReply{4, true, 2});
+    CHECK(written() == K::UpdateReply{4, true, 2});
     server.receive(1, K::Update{5, 1, record_of(1, 0)});
-    CHECK(written() == K::WriteReply{5, false, 2});
+    CHECK(written() == K::UpdateReply{5, false, 2});
     server.receive(1, K::Get{6});
     CHECK(server.sent<K::GetReply>()[0].second == K::GetReply{6, true, 2, record_of(2, 1)});
 }
@@ -593,7 +593,7 @@ TEST_CASE("kubernetes_lease: a leader costs two messages a RetryPeriod",
     Story s("kubernetes_lease", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(20'100);  // each renewal takes 2 s plus two delays
     CHECK(s.sent("Update") == 10);
-    CHECK(s.sent("WriteReply") == 10);
+    CHECK(s.sent("UpdateReply") == 10);
     CHECK(s.sent("Get") == 0);
 }
 
