@@ -12,7 +12,8 @@ namespace electionlab {
 EL_SMALL ShownField ShownField::operator[](std::string_view path) const {
     const std::size_t dot = path.find('.');
     const ShownField inner(value().find(path.substr(0, dot)), *labels_);
-    return dot == path.npos ? inner : inner[path.substr(dot + 1)];
+    // The fields of something absent, such as a proposal that nobody has made, are absent too.
+    return dot == path.npos || inner.value().is_null() ? inner : inner[path.substr(dot + 1)];
 }
 
 EL_SMALL const Value& ShownField::value() const {

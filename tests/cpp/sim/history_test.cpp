@@ -149,7 +149,9 @@ class Program {
                 s.act(Dict{{"action", "link"}, {"link", Dict{{"loss_probability", 0.2}}}});
                 break;
             default: {
-                if (pending.empty()) {
+                // Nodes start before such a step, and a `when` may then crash the chosen one.
+                if (pending.empty() || std::ranges::count(pending, PendingEvent::Kind::start,
+                                                          &PendingEvent::kind) > 0) {
                     break;
                 }
                 const auto& event = pending[static_cast<std::size_t>(

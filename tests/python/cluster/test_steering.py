@@ -40,7 +40,7 @@ def test_any_step_can_be_the_first_call_on_a_new_cluster(make: Any) -> None:
     started = el.Cluster(make(3), seed=1)
     while any(e.kind == "start" for e in started.pending):
         started.step()
-    steps = [el.actions.tick(1, 5), el.actions.pause(1), el.actions.crash("random")]
+    steps = [el.actions.tick(1, 5), el.actions.pause("random"), el.actions.crash("random")]
     for e in started.pending:
         if e.kind == "timer":
             steps.append(el.actions.fire(e.node, e.timer, about=e.about))

@@ -142,7 +142,7 @@ def test_a_fork_starts_an_independent_branch_at_the_current_event() -> None:
     assert ask(s, "seek", event=2)["last"] == 4
     ask(s, "step")
     ask(s, "step")
-    reply = ask(s, "act", actions=[{"action": "crash", "node": 1}])
+    reply = ask(s, "act", actions=[{"action": "pause", "node": 1}])
     assert [b["last"] for b in reply["branches"]] == [end, 5]
     assert s.branches[0]._last_event == end
 
