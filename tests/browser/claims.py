@@ -284,6 +284,10 @@ def is_out(e: Event, node: int, how: str) -> bool:
     return role == {"has crashed": "down", "is paused": "paused"}.get(how, role) != "leader"
 
 
+def epoch_text(node: Any) -> str:
+    return str(getattr(node, node.epoch_word) or 0)
+
+
 def holders(e: Event) -> list[int]:
     """The members that have a lease, a znode or a key at the service."""
     holder = e.nodes[len(e.members) + 1].leader
@@ -304,11 +308,12 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"Node (\d) leads": lambda e, n: e.leaders == [n],
     r"(\w+) leaders": lambda e, k: len(e.leaders) == k > 1,
     r"(.*) lead at once": lambda e, who: names(e, re.sub(r" \(.*?\)", "", who), e.leaders)
-        and all(e.nodes[int(n)].epoch_text == t for n, t in re.findall(r"(\d) \(\w+ (.*?)\)", who)),
+        and all(epoch_text(e.nodes[int(n)]) == t
+                for n, t in re.findall(r"(\d) \(\w+ (.*?)\)", who)),
     r"(.*) cannot talk to each other, and need no quorum":
         lambda e, w: are_apart(e, *(e.ids(w) or e.leaders)) or e.cluster.protocol.topology.edges,
     r"Node (\d) does not know yet that \w+ (\S+) has begun": lambda e, n, t: any(
-        e.nodes[k].epoch_text == str(t) and e.nodes[k].epoch > e.nodes[n].epoch for k in e.running),
+        epoch_text(e.nodes[k]) == str(t) and e.nodes[k].epoch > e.nodes[n].epoch for k in e.running),
     r"Node (\d) cannot reach a quorum(?: \(only (\d) of \d voters\))?":
         lambda e, n, k: e.reach(n) < e.majority and k in (None, e.reach(n)),
     r"Node (\d) cannot reach most of the other live nodes": lambda e, n: n in e.leaders and e.cuts,

@@ -19,13 +19,13 @@ def test_the_simple_view_plays_the_steps_and_acts_between_them(
     with Watched(browser, paused_clock=True) as watched:
         page = watched.page
         page.goto(path.as_uri())
-        for text in ("Node 3 crashes", "Node 1 hears no leader", "answers OK"):
+        for text in ("Node 3 crashes", "Node 1 hears no leader", "answers Ok"):
             play_until(page, text)
             assert page.inner_text(".el-clock") == f"{at_ms} ms"
         page.click(".el-more")
         expect_event(page, steps[2])
         page.click(".el-less")
-        assert "answers OK" in caption(page)
+        assert "answers Ok" in caption(page)
         page.click("[data-node='2'] .el-halo", force=True)
         expect_role(page, 2, "crashed")
         page.click(".el-more")
