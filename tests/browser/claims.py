@@ -313,7 +313,8 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"(.*) cannot talk to each other, and need no quorum":
         lambda e, w: are_apart(e, *(e.ids(w) or e.leaders)) or e.cluster.protocol.topology.edges,
     r"Node (\d) does not know yet that \w+ (\S+) has begun": lambda e, n, t: any(
-        epoch_text(e.nodes[k]) == str(t) and e.nodes[k].epoch > e.nodes[n].epoch for k in e.running),
+        epoch_text(e.nodes[k]) == str(t) and e.nodes[k].epoch > e.nodes[n].epoch
+        for k in e.running),
     r"Node (\d) cannot reach a quorum(?: \(only (\d) of \d voters\))?":
         lambda e, n, k: e.reach(n) < e.majority and k in (None, e.reach(n)),
     r"Node (\d) cannot reach most of the other live nodes": lambda e, n: n in e.leaders and e.cuts,
