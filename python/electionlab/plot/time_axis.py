@@ -39,7 +39,7 @@ class _Ticks(FixedLocator):
             return super().__call__()
         return MaxNLocator(5).tick_values(start, end)
 
-    def text(self, at_ms: float, _position: int | None) -> str:
+    def text(self, at_ms: float, _position: float) -> str:
         return self._texts.get(at_ms) or f"{at_ms:,.10g}"
 
 
