@@ -46,8 +46,8 @@ class Criterion(NamedTuple):
     """One requirement of a task, and whether a run meets it.
 
     Attributes:
-        name: What it is about: "file", "version", "seed", "protocol", "options", "network",
-            "faults" and the like, or a goal's name.
+        name: What it is about: "file", "name", "version", "seed", "protocol", "options",
+            "network", "faults" and the like, or a goal's name.
         met: Whether the run meets the requirement.
         said: What was found, in words.
     """
@@ -63,14 +63,16 @@ class Grade:
     """The grade of a submitted run.
 
     Attributes:
-        who: The student, taken from the file's relative path without its extension.
+        who: The student, as in the list of seeds. Without one, it is the file's relative path
+            without its extension.
         task: Name of the task.
         criteria: What the task asks for, one by one.
         run: The hash of the run, or "" if it could not be replayed.
         same_as: The students whose runs start like this one. The common part must cover half of the
             shorter run and include an action, or cover all of it.
         hint: Tells the teacher what the runs share. Honest runs can start alike, for example if
-            they follow the same example.
+            they follow the same example. It also says if the student has several files.
+        file: The path of the submitted file, or "" if there is none.
     """
 
     who: str
@@ -79,6 +81,7 @@ class Grade:
     run: str = ""
     same_as: tuple[str, ...] = ()
     hint: str = ""
+    file: str = ""
 
     def __bool__(self) -> bool:
         warn_direct_caller("a grade always counts as true; test .passed")

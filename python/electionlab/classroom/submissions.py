@@ -5,9 +5,11 @@ from __future__ import annotations
 import collections
 import csv
 import dataclasses
+import itertools
 import os
 import re
 import unicodedata
+import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -27,9 +29,17 @@ from electionlab.traces.trace import Trace, TraceError, VersionError
 if TYPE_CHECKING:
     import pandas as pd
 
+#: What a browser adds to the name of a second download, or Canvas to that of a second upload.
+_COPY_NUMBER = r"(?: ?\(\d+\)|-\d{1,2})"
 #: Matches the names of trace files. It allows .txt and .gz, because editors, browsers and mail
 #: programs may append them.
-_TRACE_NAME = re.compile(r"(?!\.).*?(\.jsonl?(\.txt)?(\.gz)?)", re.IGNORECASE | re.DOTALL)
+_TRACE_NAME = re.compile(
+    rf"(?!\.).*?(\.jsonl?(?:{_COPY_NUMBER}|\.txt|\.gz)*)", re.IGNORECASE | re.DOTALL
+)
+#: What Moodle and Canvas put between the name of the uploader and that of the file.
+_UPLOAD_NUMBERS = re.compile(
+    r"_\d+_assignsubmission_file_?|(?:_late)?_\d+_\d+_(?!assignsubmission)", re.IGNORECASE
+)
 
 
 class Grades(list[Grade]):
@@ -37,7 +47,7 @@ class Grades(list[Grade]):
 
     Attributes:
         left_out: The files that were skipped because their names do not look like traces.
-        nothing_from: The students on the list of seeds who submitted nothing.
+        nothing_from: The students on the list of seeds to whom no file could be assigned.
     """
 
     def __init__(
@@ -50,6 +60,15 @@ class Grades(list[Grade]):
         super().__init__(grades)
         self.left_out = tuple(left_out)
         self.nothing_from = tuple(nothing_from)
+
+
+def with_missing_students(grades: Iterable[Grade]) -> list[Grade]:
+    """Returns the grades, and one without points for each student who has no file."""
+    rows = list(grades)
+    if isinstance(grades, Grades) and rows:
+        no_file = Criterion("file", False, "no trace is known to be from this student")
+        rows += [Grade(name, rows[0].task, (no_file,)) for name in grades.nothing_from]
+    return rows
 
 
 @explained
@@ -73,8 +92,9 @@ def grade(
             ``*.json``, optionally followed by ``.txt`` or ``.gz``.
         task: A task, or the name of one in `electionlab.classroom.tasks`.
         seeds: The required seed of each student, as a mapping or as a CSV file of names and seeds.
-            A student is identified by the name of the file or its folder. By default, any seed is
-            accepted.
+            A student is identified by her name in that of the file or its folder, also after a
+            browser, Canvas or Moodle has added to it. A file that fits several students misses the
+            criterion "name". By default, any seed is accepted.
 
     Returns:
         A grade for each file, in the order given, folders sorted.
@@ -85,29 +105,31 @@ def grade(
     """
     if isinstance(task, str):
         task = tasks[task]
-    wanted = None if seeds is None else _AssignedSeeds(checked_seeds(seeds))
+    wanted = None if seeds is None else _ClassList(checked_seeds(seeds))
     several = [paths] if isinstance(paths, (str, os.PathLike)) else list(paths)
     files, left_out = _find_submissions(several)
     found = [_grade_file(file, task, wanted) for file in files]
+    seen = {one.student for one in found}
+    students = () if wanted is None else wanted.seeds
     return Grades(
-        _add_copying_hints(found),
+        _add_hints(found),
         left_out=left_out,
-        nothing_from=() if wanted is None else wanted.unused(),
+        nothing_from=[shown(name) for name in students if name not in seen],
     )
 
 
 @explained
 def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
-    """Returns a table with one row per grade.
+    """Returns a table with a row for each grade, and for each student who has no file.
 
     Returns:
         The columns are who, task, passed, points (0 to 1), missing (the unmet criteria), same_as,
-        hint and run. Text that a spreadsheet would read as a formula is prefixed with an
+        hint, run and file. Text that a spreadsheet would read as a formula is prefixed with an
         apostrophe.
     """
     import pandas as pd
 
-    names = ("who", "task", "passed", "points", "missing", "same_as", "hint", "run")
+    names = ("who", "task", "passed", "points", "missing", "same_as", "hint", "run", "file")
     lines = [
         (
             for_spreadsheet(one.who),
@@ -118,8 +140,9 @@ def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
             for_spreadsheet(", ".join(one.same_as)),
             one.hint,
             one.run,
+            for_spreadsheet(one.file),
         )
-        for one in grades
+        for one in with_missing_students(grades)
     ]
     return pd.DataFrame(lines, columns=list(names))
 
@@ -132,7 +155,7 @@ class _SubmittedFile(NamedTuple):
 
     Attributes:
         path: Where it is.
-        who: The student's name as it is printed.
+        who: The name that is printed if no list of seeds says whose file it is.
         names: The candidates for the student's name, the likeliest first.
     """
 
@@ -201,19 +224,29 @@ def _files_below(folder: Path, left_out: list[str]) -> Iterator[str]:
             yield Path(base, name).relative_to(folder).as_posix()
 
 
-def _grade_file(file: _SubmittedFile, task: Task, seeds: _AssignedSeeds | None) -> _GradedFile:
+def _grade_file(file: _SubmittedFile, task: Task, students: _ClassList | None) -> _GradedFile:
+    owners = [] if students is None else students.named_in(file.names)
+    student = owners[0] if len(owners) == 1 else None
+    who = file.who if student is None else shown(student)
+
     def judged(
         *criteria: Criterion, run: str = "", prefixes: _PrefixHashes | None = None
     ) -> _GradedFile:
         plain = tuple(one._replace(said=shown(one.said)) for one in criteria)
-        return _GradedFile(Grade(file.who, task.name, plain, run), prefixes)
+        return _GradedFile(
+            Grade(who, task.name, plain, run, file=shown(file.path)), student, prefixes
+        )
 
     def refused(text: str) -> _GradedFile:
         return judged(Criterion("file", False, text))
 
-    seed = None if seeds is None else seeds.of(file.names)
-    if seeds is not None and seed is None:
-        return judged(Criterion("seed", False, "this name is not in the list of seeds"))
+    if students is not None and student is None:
+        fits = f"it is ambiguous, as it fits {' and '.join(owners)}"
+        said = fits if owners else "it is not in the list of seeds"
+        return judged(Criterion("name", False, f"{said}; give the file its student's name"))
+    seed = None if students is None else students.seeds[owners[0]]
+    if os.path.islink(file.path):
+        return refused("it is a link, which could lead to somebody else's file")
     try:
         trace = read_trace_file(file.path)
         rules = task.rules_of_header(trace.header, seed) if _is_recipe(trace.header) else []
@@ -224,7 +257,7 @@ def _grade_file(file: _SubmittedFile, task: Task, seeds: _AssignedSeeds | None) 
             options = any(rule.name == "options" and not rule.met for rule in rules)
             if options and (other := other_version(trace)):
                 grade = dataclasses.replace(grade, hint=f"{other}, whose defaults may differ")
-            return _GradedFile(grade)
+            return _GradedFile(grade, student)
         cluster = replayed(trace)
         valid = Criterion("file", True, f"replayed, {cluster.event_count} events")
         found = task.judge(cluster, seed=seed)
@@ -295,41 +328,67 @@ def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
 def checked_seeds(seeds: Mapping[str, int] | str | os.PathLike[str]) -> Mapping[str, int]:
     """Returns the seed of each student, from a mapping or from a file that `read_seeds` reads."""
     if isinstance(seeds, (str, os.PathLike)):
-        return read_seeds(seeds)
+        seeds = read_seeds(seeds)
     if not isinstance(seeds, Mapping) or not all(
         isinstance(name, str) and is_count(seed) and seed < 2**63 for name, seed in seeds.items()
     ):
         raise ValueError(f"seeds={seeds!r}: must be seeds by name, such as {{'ann': 101}}")
+    seen: dict[str, str] = {}
+    for name in seeds:
+        if (other := seen.setdefault(_normalised(name), name)) != name:
+            raise ValueError(f"seeds: {other!r} and {name!r} must differ in more than letter case")
     return seeds
 
 
-class _AssignedSeeds:
-    """Looks up the seed that was assigned to the student who submitted a file."""
+def _normalised(name: str) -> str:
+    """Normalises the Unicode form and the letter case of a name."""
+    return unicodedata.normalize("NFC", name).casefold().strip()
+
+
+def _words(name: str) -> list[str]:
+    """Returns the words of a name, without the accents and signs that an upload may drop."""
+    letters = unicodedata.normalize("NFKD", name.casefold())
+    return re.findall(r"[^\W_]+", "".join(c for c in letters if not unicodedata.combining(c)))
+
+
+class _ClassList:
+    """The seed of each student. It finds the students whose name is in a file's path."""
 
     def __init__(self, seeds: Mapping[str, int]) -> None:
-        self._names = {self._normalise_name(name): name for name in seeds}
-        self._seeds = seeds
-        self._students_seen: set[str] = set()
+        self.seeds = seeds
+        self._by_name = {_normalised(name): name for name in seeds}
+        self._by_letters: dict[str, set[str]] = {}
+        for name in seeds:
+            if not re.fullmatch(r"\d\d?", name):  # "week 1" does not name student 1
+                self._by_letters.setdefault("".join(_words(name)), set()).add(name)
 
-    @staticmethod
-    def _normalise_name(name: str) -> str:
-        """Normalises the Unicode form and the letter case of a student's name."""
-        return unicodedata.normalize("NFC", name).casefold().strip()
+    def named_in(self, names: Sequence[str]) -> list[str]:
+        """Returns the students that the parts of a path fit. Several mean that it is ambiguous."""
+        if (student := self._by_name.get(_normalised(names[0]))) is not None:
+            return [student]
+        parts = [part for name in names for part in _UPLOAD_NUMBERS.split(name, maxsplit=1)]
+        found = list(filter(None, map(self._named_in_part, parts))) or [set()]
+        return sorted(set.intersection(*found) or set.union(*found))
 
-    def of(self, names: Iterable[str]) -> int | None:
-        """Returns the seed assigned to the first name in ``names`` that belongs to a student.
-
-        Returns None if none of the names is on the class list.
-        """
-        for given in names:
-            name = self._names.get(self._normalise_name(given))
-            if name is not None:
-                self._students_seen.add(name)
-                return self._seeds[name]
-        return None
-
-    def unused(self) -> list[str]:
-        return [shown(name) for name in self._seeds if name not in self._students_seen]
+    def _named_in_part(self, part: str) -> set[str]:
+        name = _normalised(urllib.parse.unquote(part))
+        while name not in self._by_name and (number := re.search(f"{_COPY_NUMBER}$", name)):
+            name = name[: number.start()]
+        if name in self._by_name:
+            return {self._by_name[name]}
+        words = _words(name)
+        spans = {
+            (start, end): students
+            for start, end in itertools.combinations(range(len(words) + 1), 2)
+            if (students := self._by_letters.get("".join(words[start:end])))
+        }
+        # "Ann Lee" does not also name a student called Ann.
+        return {
+            student
+            for (start, end), students in spans.items()
+            if sum(first <= start and end <= last for first, last in spans) == 1
+            for student in students
+        }
 
 
 # --- runs that begin alike ------------------------------------------------------------------------
@@ -377,22 +436,28 @@ class _PrefixHashes(NamedTuple):
 
 class _GradedFile(NamedTuple):
     grade: Grade
+    student: str | None  # as in the list of seeds
     prefixes: _PrefixHashes | None = None
 
 
-def _add_copying_hints(judged: Sequence[_GradedFile]) -> Iterator[Grade]:
-    for one, own in judged:
+def _add_hints(judged: Sequence[_GradedFile]) -> Iterator[Grade]:
+    files = collections.Counter(one.student for one in judged)
+    for one, student, own in judged:
+        hints = [one.hint] if one.hint else []
+        if student is not None and files[student] > 1:
+            hints.append(f"one of this student's {files[student]} files: {one.file}")
         alike = [
             (other.who, rows)
-            for other, theirs in judged
-            if own and theirs and own is not theirs and (rows := own.common(theirs))
+            for other, _, theirs in judged
+            if own and theirs and other.who != one.who and (rows := own.common(theirs))
         ]
-        if own is None or not alike:
-            yield one
-            continue
-        names = ", ".join(who for who, _ in alike[:5])
-        names += f" and {len(alike) - 5} more" if len(alike) > 5 else ""
-        most = max(rows for _, rows in alike)
-        share = "all" if most == len(own.sums) else f"the first {most} of"
-        hint = f"{share} {len(own.sums)} rows match those of {names}; they may follow one example"
-        yield dataclasses.replace(one, same_as=tuple(who for who, _ in alike), hint=hint)
+        if own and alike:
+            names = ", ".join(who for who, _ in alike[:5])
+            names += f" and {len(alike) - 5} more" if len(alike) > 5 else ""
+            most = max(rows for _, rows in alike)
+            share = "all" if most == len(own.sums) else f"the first {most} of"
+            hints.append(
+                f"{share} {len(own.sums)} rows match those of {names}; they may follow one example"
+            )
+        same_as = tuple(who for who, _ in alike)
+        yield dataclasses.replace(one, same_as=same_as, hint="; ".join(hints))

@@ -10,7 +10,12 @@ import typer
 
 from electionlab._util.untrusted import shown
 from electionlab.classroom.grading import GOALS, Grade, Task, tasks
-from electionlab.classroom.submissions import Grades, grades_frame, read_seeds
+from electionlab.classroom.submissions import (
+    Grades,
+    grades_frame,
+    read_seeds,
+    with_missing_students,
+)
 from electionlab.classroom.submissions import grade as grade_submissions
 from electionlab.cli.options import AsJson, CsvFile
 from electionlab.cli.output import check_output_files, echo, print_json, write_file, write_table
@@ -86,7 +91,7 @@ def grade(
         print_json(
             {
                 "task": dataclasses.asdict(chosen),
-                "grades": [_json_fields(item) for item in grades],
+                "grades": [_json_fields(item) for item in with_missing_students(grades)],
                 "left_out": grades.left_out,
                 "nothing_from": grades.nothing_from,
             }
@@ -118,6 +123,7 @@ def _json_fields(item: Grade) -> dict[str, Any]:
         "same_as": list(item.same_as),
         "hint": item.hint,
         "run": item.run,
+        "file": item.file,
     }
 
 
@@ -126,19 +132,24 @@ def _print_grades(task: Task, grades: Grades, quiet: bool) -> None:
     if not quiet:
         for item in grades:
             echo(f"{item}\n")
-    width = max(len(item.who) for item in grades)
-    for item in grades:
+    rows = with_missing_students(grades)
+    width = max(len(item.who) for item in rows)
+    for item in rows:
         missing = ", ".join(c.name for c in item.criteria if not c.met)
         note = f"  missing: {missing}" if missing else ""
         note += f"  hint: {item.hint}" if item.hint and quiet else ""
         verdict = "passed" if item.passed else "not passed"
         echo(f"{item.who:<{width}}  {verdict:<10}  {item.points:4.0%}{note}")
     passed = sum(item.passed for item in grades)
-    echo(f"{passed} of {len(grades)} passed")
+    echo(f"{passed} of {len(rows)} passed")
     for name in grades.left_out:
         echo(f"left out: {name}")
+    for item in grades:
+        for criterion in item.criteria:
+            if criterion.name == "name":
+                echo(f"not graded, because of its name: {item.file}: {criterion.said}")
     for name in grades.nothing_from:
-        echo(f"submitted nothing: {name}")
+        echo(f"no file from: {name}")
 
 
 def _list_tasks(as_json: bool) -> None:

@@ -105,8 +105,8 @@ def test_a_solution_passes_its_task_and_a_quiet_run_does_not(name: str) -> None:
     )
     quiet.run(until=300)
     judged = task.judge(quiet)
-    assert not judged.passed
-    assert set(missing(judged)) <= set(task.goals)
+    assert judged.points == 0
+    assert set(missing(judged)) == set(task.goals)
 
 
 @pytest.mark.parametrize("name", SOLUTIONS)
@@ -524,18 +524,90 @@ def test_a_submission_must_use_the_seed_assigned_to_its_student(tmp_path: Path) 
     )
     grades = el.classroom.grade(folder, "two_leaders", seeds=seeds)
     assert {one.who: missing(one) for one in grades} == {
-        "Jo\u0308rg/bob": [],
-        "ann": [],
+        "J\u00f6rg": [],
+        "Ann": [],
         "bob": ["seed"],
-        "eve": ["seed"],
+        "eve": ["name"],
     }
     assert grades.nothing_from == ("zoe",)
     said = call(folder, "-t", "two_leaders", "--seeds", seeds, code=1).stdout
     assert "NO  seed: 101; it must be 102" in said
-    assert "NO  seed: this name is not in the list of seeds" in said
-    assert said.endswith("2 of 4 passed\nsubmitted nothing: zoe\n")
+    assert "NO  name: it is not in the list of seeds" in said
+    assert "2 of 5 passed" in said
+    table = el.classroom.grades_frame(grades).set_index("who")
+    assert table.points.to_dict() == {"Jörg": 1, "Ann": 1, "bob": 0, "eve": 0, "zoe": 0}
+    assert (table.file["Ann"], table.file["zoe"]) == (str(folder / "ann.jsonl"), "")
     (ann,) = el.classroom.grade(folder / "ann.jsonl", "two_leaders", seeds={"ann": 101})
     assert ann.passed
+
+
+STUDENTS = ("ann", "ann1", "bob", "ray", "Ann Lee", "Seán O'Brien", "Wu, Li", "team-2", "1", "815")
+CLASS = {name: seed for seed, name in enumerate((*STUDENTS, "李雷"), 101)}
+
+
+def _hand_in(folder: Path, name: str, student: str) -> None:
+    (folder / name).parent.mkdir(exist_ok=True)
+    _student(CLASS[student], 0, 900).trace.save(folder / "run")
+    (folder / "run").rename(folder / name)
+
+
+@pytest.mark.parametrize(
+    ("name", "student"),
+    [
+        # Browsers and file managers
+        ("ann (1).jsonl", "ann"),
+        ("ann(1).jsonl", "ann"),
+        ("ann-1.jsonl", "ann"),
+        ("ann.jsonl (2).txt", "ann"),
+        ("Ann Lee - Copy.jsonl", "Ann Lee"),
+        ("Ann%20Lee.jsonl", "Ann Lee"),
+        ("815 (1).jsonl", "815"),
+        ("李雷 (1).jsonl", "李雷"),
+        ("week 1/ann.jsonl", "ann"),
+        # Canvas
+        ("leeann_4711_815_ann.jsonl", "ann"),
+        ("leeann_LATE_4711_815_Ann+Lee+%281%29-1.jsonl", "Ann Lee"),
+        ("leeann_4711_815_team-2-1.jsonl", "team-2"),
+        ("wuli_4711_815_two_leaders.jsonl", "Wu, Li"),
+        # Moodle, with and without folders
+        ("Bob Ray_815_assignsubmission_file_/bob.jsonl", "bob"),
+        ("Bob Ray_815_assignsubmission_file_bob (1).jsonl", "bob"),
+        ("Sean OBrien_815_assignsubmission_file/run.jsonl", "Seán O'Brien"),
+    ],
+)
+def test_a_renamed_file_keeps_its_points(name: str, student: str, tmp_path: Path) -> None:
+    _hand_in(tmp_path, name, student)
+    for given in (tmp_path, tmp_path / name):
+        (one,) = el.classroom.grade(given, "two_leaders", seeds=CLASS)
+        assert (one.who, one.points) == (student, 1.0)
+
+
+@pytest.mark.parametrize(
+    "name", ["ann and bob.jsonl", "Bob Smith_7_assignsubmission_file/ann.jsonl", "joanna.jsonl"]
+)
+def test_an_ambiguous_or_unknown_name_is_not_guessed(name: str, tmp_path: Path) -> None:
+    _hand_in(tmp_path, name, "ann")
+    grades = el.classroom.grade(tmp_path, "two_leaders", seeds=CLASS)
+    assert missing(grades[0]) == ["name"]
+    assert grades.nothing_from == tuple(CLASS)
+
+
+def test_two_files_of_one_student_are_both_graded_and_not_called_copies(tmp_path: Path) -> None:
+    for name in ("ann.jsonl", "ann (1).jsonl"):
+        _hand_in(tmp_path, name, "ann")
+    grades = el.classroom.grade(tmp_path, "two_leaders", seeds=CLASS)
+    assert [(one.who, one.passed, one.same_as) for one in grades] == [("ann", True, ())] * 2
+    assert all(one.file in one.hint for one in grades)
+
+
+@pytest.mark.needs("posix")
+def test_a_link_to_a_file_is_not_followed(tmp_path: Path) -> None:
+    _split().trace.save(tmp_path / "solution.jsonl")
+    link = tmp_path / "class/eve.jsonl"
+    link.parent.mkdir()
+    link.symlink_to("../solution.jsonl")
+    for given in (link.parent, link):  # a shell's wildcard names the link itself
+        assert missing(el.classroom.grade(given, "two_leaders")[0]) == ["file"]
 
 
 @pytest.mark.parametrize(
@@ -547,6 +619,7 @@ def test_a_submission_must_use_the_seed_assigned_to_its_student(tmp_path: Path) 
         ("ann,1\nbob,x\n", "line 2: must be a name and a seed"),
         ("ann,1\nbob,-1\n", "line 2: must be a name and a seed"),
         ("ann,1\nann,2\n", "line 2: 'ann' already has a seed"),
+        ("ann,1\nAnn,2\n", "'ann' and 'Ann' must differ"),
         ("ann," + "9" * 5000, "must be a name and a seed"),
         ('ann,1\n"bob,1\n', "class.csv: "),
         ("\0" * 100, "class.csv: "),
