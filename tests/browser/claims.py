@@ -310,36 +310,36 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"(.*) lead at once": lambda e, who: names(e, re.sub(r" \(.*?\)", "", who), e.leaders)
         and all(epoch_text(e.nodes[int(n)]) == t
                 for n, t in re.findall(r"(\d) \(\w+ (.*?)\)", who)),
-    r"(.*) cannot talk to each other, and need no quorum":
+    r"(.*) cannot talk to each other, and need no majority":
         lambda e, w: are_apart(e, *(e.ids(w) or e.leaders)) or e.cluster.protocol.topology.edges,
     r"Node (\d) does not know yet that \w+ (\S+) has begun": lambda e, n, t: any(
         epoch_text(e.nodes[k]) == str(t) and e.nodes[k].epoch > e.nodes[n].epoch
         for k in e.running),
-    r"Node (\d) cannot reach a quorum(?: \(only (\d) of \d voters\))?":
+    r"Node (\d) cannot reach a (?:majority|quorum)(?: \(only (\d) of \d voters\))?":
         lambda e, n, k: e.reach(n) < e.majority and k in (None, e.reach(n)),
     r"Node (\d) cannot reach most of the other live nodes": lambda e, n: n in e.leaders and e.cuts,
     r"Node (\d) cannot reach the service": lambda e, n: are_apart(e, n, len(e.members) + 1)
         or e.nodes[len(e.members) + 1].role != "service",
-    r"(.*) (?:does|do) not follow it": lambda e, who: names(e, who, dissenters(e)),
     r"(.*) (?:is|are) cut off from it": lambda e, who: names(e, who, dissenters(e)) and e.cuts,
     r"(?:Nodes? [\d, and]+|\d nodes) (?:has|have) not started|The nodes are starting":
         lambda e: len(e.running) < len(e.members),
-    r"(\d) nodes? (?:is|are) up, (?:and a quorum of \d needs (\d)|which is not a quorum)(?:; .*)?":
-        lambda e, k, m: len(e.running) == k < e.majority and m in (None, e.majority),
+    r"Only (\d) of (\d) nodes (?:is|are) up, and a leader needs (\d)(?:; .*)?":
+        lambda e, k, n, m: len(e.running) == k < e.majority == m and n == len(e.members),
+    r"(\d) nodes? (?:is|are) up, which is not a quorum(?:; .*)?":
+        lambda e, k: len(e.running) == k < e.majority,
     r"Node \d needs a majority of the voters .*": lambda e: len(e.running) < e.majority,
-    r"Links are cut, and no node can talk to a quorum":
+    r"Links are cut, and no node can talk to a (?:majority|quorum)":
         lambda e: max(map(e.reach, e.running)) < e.majority,
     r"No node is up|Every node is paused|No node has started yet": lambda e: not e.running,
     r"The service is (\w+) \(node (\d+)\)": lambda e, role, n: e.nodes[n].role == role,
     r"Links are cut, and no node can talk to the service":
         lambda e: not e.reach(len(e.members) + 1),
-    r"No node has a \w+ at the service": lambda e: not holders(e),
+    r"No node holds a \w+": lambda e: not holders(e),
     r"The service has restarted, so it waits .*": lambda e: e.nodes[len(e.members) + 1]["waits"],
-    r"Node (\d) (.*), but its \w+ must expire first":
+    r"Node (\d) (.*), and the others must wait until its \w+ expires":
         lambda e, n, how: holders(e)[0] == n and is_out(e, n, how),
     r"Node (\d) is up, but the \w+ of its earlier session must expire first":
         lambda e, n: holders(e)[0] == n and n in e.running,
-    r"Node (\d) has the .*, but does not act as leader": lambda e, n: holders(e)[0] == n,
     r"No timer is running, and no message is in flight(?:; \d+ \w+ lost)?":
         lambda e: all(p.kind == "action" for p in e.cluster.pending),
     r"Node (\d) was elected and (.*), but this protocol elects only once":

@@ -335,7 +335,7 @@ def test_more_shows_the_same_nodes_as_the_simple_view(browser: Any, stories: Pat
         })"""
     with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         page = watched.page
-        page.goto(f"{stories.as_uri()}#3@486")
+        page.goto(f"{stories.as_uri()}#3@525")
         page.wait_for_selector(".el-is-leader")
         page.wait_for_function("!document.getAnimations().length")
         simple = page.evaluate(looks)
@@ -374,7 +374,7 @@ def stories(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_a_story_fits_a_laptop_the_first_page_and_a_phone(browser: Any, stories: Path) -> None:
     with Watched(browser, reduced_motion="reduce") as watched:
         page = watched.page
-        page.goto(f"{stories.as_uri()}#3@486")
+        page.goto(f"{stories.as_uri()}#3@525")
         page.wait_for_selector(".el-is-leader")
         page.click(".el-more")
         for width, height, panes in ((1280, 720, 4), (736, 420, 1), (390, 844, 1)):

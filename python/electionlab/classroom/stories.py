@@ -158,7 +158,7 @@ def raft() -> Story:
     """The story of Raft, in which a majority elects a leader and replaces it after a crash."""
     cluster = Cluster(catalog.Raft(5), seed=7)
     cluster.run_until_leader(agreed=True)
-    cluster.run_for(140)
+    cluster.run_for(190)  # after a crash at this time, term 2 has only one candidate
     cluster.crash("leader")
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
@@ -279,7 +279,7 @@ def partition() -> Story:
         ("A client asks both leaders. Each one must first hear from a majority.", asked),
         (
             f"Node {new} hears from a majority, so it answers. "
-            f"Node {old} does not, so it must not.",
+            f"Node {old} does not, so it stays silent.",
             answer["step"],
         ),
         (f"The network heals, so node {old} can hear of term 2.", healed),

@@ -117,7 +117,7 @@ TEST_CASE("leader crash: a Raft cluster of two elects no new leader, and reports
         s.act(Dict{{"action", "crash"}, {"node", "leader"}});
         REQUIRE_FALSE(s.until_leader(10'000));
         REQUIRE(s->explain().text ==
-                "no leader is possible: 1 node is up, and a quorum of 2 needs 2");
+                "no leader is possible: only 1 of 2 nodes is up, and a leader needs 2");
         REQUIRE(s.violations() == 0);
     }
 }

@@ -143,7 +143,7 @@ def test_one_leader_at_a_time_makes_split_brain_a_failure() -> None:
 def test_run_explains_why_two_raft_nodes_have_no_leader_after_a_crash() -> None:
     arguments = ["run", "raft", "--nodes", "2", "--crash", "leader@500ms"]
     out = call(*arguments, "-q", code=1).stdout
-    assert "no leader is possible: 1 node is up, and a quorum of 2 needs 2" in out
+    assert "no leader is possible: only 1 of 2 nodes is up, and a leader needs 2" in out
     got = document(*arguments, code=1)["outcome"]
     assert got["leader"] is None
     assert "no leader is possible" in got["explanation"]

@@ -164,7 +164,7 @@ def test_no_leader_gives_a_reason() -> None:
     two = el.Cluster(el.Raft(2), seed=1)
     assert two.run_until_leader()
     two.crash("leader")
-    assert "1 node is up, and a quorum of 2 needs 2" in str(two.run_until_leader(100))
+    assert "only 1 of 2 nodes is up, and a leader needs 2" in str(two.run_until_leader(100))
     short = el.Cluster(el.Raft(3), seed=1).run_until_leader(20)
     assert short.reason == "no leader within 20 ms: no node has run for election yet"  # type: ignore[union-attr]
     few = el.Cluster(el.Raft(3), seed=1).run_until_leader(max_events=4)

@@ -80,7 +80,7 @@ def test_the_reason_names_too_few_live_nodes() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
     for node in (1, 2, 3):
         cluster.crash(node)
-    assert "2 nodes are up, and a quorum of 5 needs 3" in reason(cluster)
+    assert "only 2 of 5 nodes are up, and a leader needs 3" in reason(cluster)
     for node in (4, 5):
         cluster.crash(node)
     assert reason(cluster) == "no leader is possible: no node is up"
@@ -96,14 +96,14 @@ def test_the_reason_names_nodes_that_have_not_started() -> None:
     assert reason(late) == "no leader is possible: no node has started yet"
     two = {node: el.Machine(start_ms=10_000) for node in (2, 3)}
     explanation = reason(el.Cluster(el.Raft(3), machines=two, seed=1))
-    quorum = "1 node is up, and a quorum of 3 needs 2; not started yet: 2"
+    quorum = "only 1 of 3 nodes is up, and a leader needs 2; not started yet: 2"
     assert explanation == f"no leader is possible: {quorum}"
 
 
 def test_the_reason_names_a_partition_without_a_majority() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
     cluster.partition([1, 2], [3, 4], [5])
-    explanation = "no leader is possible: links are cut, and no node can talk to a quorum"
+    explanation = "no leader is possible: links are cut, and no node can talk to a majority"
     assert reason(cluster) == explanation
     cluster.heal()
     assert cluster.run_until_leader()
@@ -116,7 +116,7 @@ def test_the_reason_names_a_partition_without_a_majority() -> None:
 
 def test_the_reason_names_message_loss() -> None:
     nothing = el.Cluster(el.Raft(3), network=el.Network(loss_probability=1), seed=1)
-    assert "links lose every message, and no node can talk to a quorum" in reason(nothing)
+    assert "links lose every message, and no node can talk to a majority" in reason(nothing)
     little = el.Cluster(el.Raft(9), network=el.Network(loss_probability=0.9), seed=1)
     assert "lose 90 %" in reason(little)
 
@@ -151,7 +151,7 @@ def test_the_explanation_follows_a_run_from_its_start_to_a_split_brain() -> None
     assert "nodes 1, 2, 3 and 4 do not follow it" in cluster.explain()
     cluster.run_until_leader(agreed=True)
     cluster.isolate(5)
-    assert "node 5 cannot reach a quorum" in cluster.explain()
+    assert "node 5 cannot reach a majority" in cluster.explain()
     cluster.run_until_new_leader()
     assert "and 5 (term 1) lead at once: node 5 cannot reach" in cluster.explain()
 

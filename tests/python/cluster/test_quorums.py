@@ -190,7 +190,7 @@ def test_measures_and_explanations_use_the_rule_of_a_python_protocol(
 
 def test_paxos_without_a_quorum_says_so() -> None:
     cluster = el.Cluster(el.Paxos(3), seed=1, actions=[el.actions.crash(2), el.actions.crash(3)])
-    assert "a quorum of 3 needs 2" in cluster.run_until_leader(500).reason  # type: ignore[union-attr]
+    assert "a leader needs 2" in cluster.run_until_leader(500).reason  # type: ignore[union-attr]
 
 
 @pytest.mark.slow

@@ -39,7 +39,7 @@ def test_a_leader_that_crashes_at_any_time_is_replaced(protocol: Any, nodes: int
         new = cluster.run_until_leader(10_000, agreed=True)
         if protocol is el.Raft and nodes == 2:
             assert not new
-            assert "a quorum of 2 needs 2" in new.reason
+            assert "a leader needs 2" in new.reason
             continue
         assert new, (protocol, nodes, seed, new)
         live = [n for n in cluster.nodes.values() if n.role != "down"]

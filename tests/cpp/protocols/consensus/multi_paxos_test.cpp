@@ -473,7 +473,8 @@ TEST_CASE("multi_paxos: two nodes have no leader after a crash, and say why", "[
     REQUIRE(s.until_agreement(1000));
     s.act(Dict{{"action", "crash"}, {"node", "leader"}});
     CHECK_FALSE(s.until_leader(10'000));
-    CHECK(s->explain().text == "no leader is possible: 1 node is up, and a quorum of 2 needs 2");
+    CHECK(s->explain().text ==
+          "no leader is possible: only 1 of 2 nodes is up, and a leader needs 2");
 }
 
 TEST_CASE("multi_paxos: invalid options are refused by name", "[multi_paxos][errors]") {

@@ -751,7 +751,7 @@ TEST_CASE("raft witnesses: a witness votes but never runs for election", "[raft]
         REQUIRE(s.until_agreement(20'000));
         REQUIRE(s.leader() == 3 - leader);
         s.crash(s.leader());
-        REQUIRE(s->explain().text.find("no leader is possible: 1 node is up") == 0);
+        REQUIRE(s->explain().text.find("no leader is possible: only 1 of 3") == 0);
     }
 }
 
