@@ -10,6 +10,13 @@ from pathlib import Path
 from types import ModuleType
 
 ROOT = Path(__file__).resolve().parents[1]
+NEXT_STEPS = """<footer class="el-next">
+<p><b>Try this.</b> Crash one leader after another. How many of the five nodes can fail? Then
+restart them, and split the network.</p>
+<p><b>What next?</b> When the demo in your terminal has finished, it prints the commands for your
+first Python script, and for a course with stories and notebooks.</p>
+</footer>
+"""
 
 
 def page() -> str:
@@ -21,7 +28,7 @@ def page() -> str:
 
     text = gzip.decompress((ROOT / "dev/demo_run.jsonl.gz").read_bytes()).decode()
     run = EmbeddedRun("Crash the leader of a Raft cluster", text)
-    return join_page(run.title, [run])
+    return join_page(run.title, [run]).replace("<noscript>", f"{NEXT_STEPS}<noscript>", 1)
 
 
 def main(folder: str) -> None:

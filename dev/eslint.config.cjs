@@ -11,7 +11,7 @@ module.exports = [
         // bundle.py defines these constants, which the plots use too.
         languageOptions: {
             globals: { ...globals.browser, TERM_COLOURS: "readonly", TIMEOUTS: "readonly",
-                SKIPS_TIME: "readonly" },
+                SKIPS_TIME: "readonly", LOADING: "readonly" },
         },
         plugins: { import: importPlugin },
         rules: {

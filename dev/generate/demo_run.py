@@ -14,10 +14,10 @@ COMMITTED = Path(__file__).resolve().parents[1] / "demo_run.jsonl.gz"
 
 
 def recorded() -> bytes:
-    """Five Raft nodes elect their first leader. The reader does the rest."""
+    """Five Raft nodes elect their first leader. The page opens there, so that it can be crashed."""
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
     cluster.run_until_leader(agreed=True)
-    return Session(cluster).saved().embedded().text.encode()
+    return Session(cluster).saved().opened_at(cluster.event_count).embedded().text.encode()
 
 
 def is_fresh() -> bool:

@@ -7,8 +7,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from playwright.sync_api import expect
+
 from tests.browser.pages import Watched
-from tests.browser.views import expect_caption, expect_role, play_until, skip_to
+from tests.browser.views import expect_role, play_until, skip_to
 from tests.support import ROOT
 
 
@@ -20,9 +22,10 @@ def test_a_bare_python_writes_a_page_on_which_the_leader_can_be_crashed(
     with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         page = watched.page
         page.goto(address)
-        expect_caption(page, "Five computers")
-        skip_to(page, "Every live node follows node 5")
-        page.click("[data-node='5']")
+        expect_role(page, 5, "leader")  # the page's clock stands still
+        for part in (".el-product", ".el-next", ".el-foot"):
+            expect(page.locator(part)).to_be_in_viewport(ratio=1)
+        page.get_by_role("button", name="Crash the leader").click()
         play_until(page, "Node 5 crashes.")
         skip_to(page, "leads term 2")
         expect_role(page, 5, "crashed")

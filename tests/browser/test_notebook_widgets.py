@@ -9,6 +9,7 @@ from playwright.sync_api import Locator, expect
 
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
+from tests.browser.views import expect_role
 
 PAUSE = """
 import electionlab as el
@@ -51,7 +52,7 @@ def drag(track: Locator, start: float, end: float) -> None:
     mouse.up()
 
 
-def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_path: Path) -> None:
+def test_the_mouse_and_the_keys_reach_sliders_and_playgrounds(browser: Any, tmp_path: Path) -> None:
     playground = "el.playground(el.Raft(3))"
     notebook(tmp_path / "lesson.ipynb", PAUSE, NOTICE, SPLIT, playground)
     view = {"width": 1280, "height": 1000}
@@ -75,6 +76,10 @@ def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_
         drag(figure.get_by_role("slider", name="pause_ms"), 0.65, 0)
         expect(figure).to_contain_text("after 20 ms: 0.")
         expect(figure.locator(".el-stale, .el-refused")).to_have_count(0)
+        page.keyboard.press("ArrowRight")
+        expect(figure).to_contain_text("after 40 ms")
+        page.keyboard.press("Shift+Enter")  # the cell runs again
+        expect(figure).to_contain_text("after 400 ms")
 
         for cell, marks in ((1, ".el-lane-arrow"), (2, ".el-stale")):
             run_cell(page, cell)
@@ -97,3 +102,11 @@ def test_dragging_changes_the_sliders_run_and_the_playgrounds(browser: Any, tmp_
         page.locator(".el-playground").evaluate("(x) => x.scrollIntoView({ block: 'center' })")
         for part in (".el-panel", ".el-bars", ".el-foot"):
             expect(page.locator(part)).to_be_in_viewport(ratio=0.99)
+
+        # Keys also reach the controls and the nodes of a whole page.
+        page.get_by_role("slider", name="Nodes").press("ArrowLeft")
+        expect(nodes).to_have_count(8)
+        nodes.first.get_by_role("button").press("Enter")
+        expect_role(page.locator(".el-playground"), 1, "crashed")
+        page.keyboard.press("Shift+Enter")
+        expect(page.locator(".el-playground [data-node]")).to_have_count(3)

@@ -59,7 +59,7 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
 
     cluster = Cluster(make_protocol("raft", 5), seed=seed)
     _print_part("1. Raft elects a leader, loses it, and elects another", tell_failover(cluster))
-    cluster.trace.to_html(out / "election.html")
+    cluster.trace.to_html(out / "election.html", opens_at=cluster.event_count)
     if not (out / "first.py").exists():
         (out / "first.py").write_text(SCRIPT.format(seed=seed), encoding="utf-8", newline="\n")
 

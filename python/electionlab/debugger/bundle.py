@@ -33,6 +33,8 @@ SCRIPTS = (
 DATA_SCRIPTS = ("histogram", "controls", "playground", "homework", "article", "widget")
 STYLES = ("simple", "full", "cells", "playground", "article")
 View = Literal["simple", "full"]
+#: What a page says until its engine has started.
+LOADING = "electionlab is loading the simulation…"
 
 
 class EmbeddedRun(NamedTuple):
@@ -74,7 +76,12 @@ def script(*, with_data: bool = True) -> str:
     text = "\n".join(texts)
     lines = (line.lstrip() for line in text.split("\n"))
     code = "\n".join(line for line in lines if line and not line.startswith("//"))
-    shared = {"TERM_COLOURS": TERMS, "TIMEOUTS": TIMEOUTS, "SKIPS_TIME": SKIPS_TIME}
+    shared = {
+        "TERM_COLOURS": TERMS,
+        "TIMEOUTS": TIMEOUTS,
+        "SKIPS_TIME": SKIPS_TIME,
+        "LOADING": LOADING,
+    }
     return "".join(f"const {name} = {json.dumps(it)};\n" for name, it in shared.items()) + code
 
 
@@ -98,6 +105,7 @@ def join_page(
     body: str = "",
 ) -> str:
     """Returns the HTML of a standalone page. `page.page_of` explains the arguments."""
+    body = body or f'<p class="el-loading">{LOADING}</p>'
     live = bool(data) or not all(run.why_replay for run in runs)
     engine = _data_block({"id": "engine"}, ENGINE.read_bytes()) if live else ""
     blocks = "".join(map(_run_block, runs)) + engine

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
-import json
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -76,11 +74,7 @@ def html_of(
     else:
         run = Session(trace.replay(), **options).saved(title)
     if opens_at is not None:
-        line, _, rest = run.recording.partition("\n")
-        head = json.loads(line)
-        head["opens_at"] = whole_number("opens_at", opens_at, 0, head["events"])
-        head["inspected"] = inspected
-        run = dataclasses.replace(run, recording=f"{json.dumps(head)}\n{rest}")
+        run = run.opened_at(opens_at, inspected)
     return page_of(run.title, [run], view)
 
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
+import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from electionlab._util.files import write_atomically
+from electionlab._util.validation import whole_number
 from electionlab.debugger.bundle import (
     ENGINE,
     EmbeddedRun,
@@ -56,6 +58,14 @@ class SavedRun:
         if protocol.get("timeout_policy"):
             return "its timeout policy is not built in"
         return "its protocol was loaded from a library" if protocol.get("library") else ""
+
+    def opened_at(self, event: int, inspected: Mapping[str, Any] | None = None) -> SavedRun:
+        """Returns a copy that the page opens at an event; `display.html_of` has the details."""
+        line, _, rest = self.recording.partition("\n")
+        head = json.loads(line)
+        head["opens_at"] = whole_number("opens_at", event, 0, head["events"])
+        head["inspected"] = inspected
+        return dataclasses.replace(self, recording=f"{json.dumps(head)}\n{rest}")
 
     def embedded(self) -> EmbeddedRun:
         """Returns the run as the plain text that a page holds."""

@@ -25,6 +25,7 @@ export class RunAnimation {
         this.about = about;
         this.bookmarks = bookmarks; // a teacher's sentences, each attached to an event
         this.freeFrom = freeFrom; // the page generates its own sentences after this event
+        this.invitesCrash = true; // whether a sentence may ask the reader to crash the leader
         this.states = [];
         this.rows = [];
         this.recorded = { states: [], rows: [] }; // with the engine's times

@@ -71,3 +71,12 @@ export function download(name, text, type) {
 
 // The number of messages, timers and other events that are pending in a state.
 export const pendingIn = (state) => Object.keys(state.pending).length;
+
+// Stands in for a run until the engine has started.
+export const loading = () => make("p", { class: "el-loading", text: LOADING });
+
+// Whether a key is meant for the browser or for the notebook around the view.
+export const isShortcut = (e) =>
+    e.ctrlKey || e.metaKey || e.altKey || (e.shiftKey && e.key === "Enter");
+// Whether a key presses the shape that has the focus, as it would press a button.
+export const presses = (e) => ["Enter", " "].includes(e.key) && !isShortcut(e);

@@ -12,13 +12,12 @@ export class Frame {
         // The course's pages link to its first page, unless they are embedded or were moved.
         this.home = top === self && /\/students\/[^/]+$/.test(location.pathname)
             && root.dataset.home;
+        this.fillsPage = stage.id === "debugger" && top === self;
         this.chapters = chapters;
         this.height = height; // in pixels for each view, or null to fill the page
         this.large = false;
         this.theme = "auto";
         root.classList.add("el-frame");
-        // JupyterLab leaves keys alone below an element with this attribute.
-        root.setAttribute("data-lm-suppress-shortcuts", "true");
         this.themeQuery = matchMedia("(prefers-color-scheme: dark)");
         this.onTheme = () => this.applyTheme();
         this.themeQuery.addEventListener("change", this.onTheme);
@@ -37,10 +36,20 @@ export class Frame {
                 inner.focus({ preventScroll: true });
             }
         });
+        // The same holds for a menu, but a reader who came by keyboard is still choosing.
+        let clicked = null;
+        inner.addEventListener("pointerdown", ({ target }) => {
+            clicked = target.closest("select");
+        });
+        inner.addEventListener("focusout", ({ target }) => {
+            if (target === clicked) clicked = null;
+        });
+        inner.addEventListener("change", ({ target }) => {
+            if (target === clicked) inner.focus({ preventScroll: true });
+        });
         if (this.height) inner.style.setProperty("--el-height", `${this.height[view]}px`);
         // Keys work right away in a page of its own, and keep working when the view changes.
-        const alone = this.stage.id === "debugger" && top === self;
-        const focus = alone || this.stage.contains(document.activeElement);
+        const focus = this.fillsPage || this.stage.contains(document.activeElement);
         clear(this.stage, inner);
         if (focus) inner.focus({ preventScroll: true });
         this.view = view === "full" ? new Page(inner, this.chapters[chapter].source, this)

@@ -4,7 +4,9 @@ import { About } from "./about.js";
 import { STEP_SECONDS } from "./animation.js";
 import { BranchComparison } from "./beside.js";
 import { LogCells, newestConfiguration, quorumOf } from "./cells.js";
-import { SVG_NS, clear, clip, download, draw, make, ms, put, words } from "./elements.js";
+import {
+    SVG_NS, clear, clip, download, draw, isShortcut, make, ms, put, words,
+} from "./elements.js";
 import { Inspector, contentOf } from "./inspector.js";
 import { Log } from "./log.js";
 import { Menus } from "./menus.js";
@@ -328,7 +330,7 @@ export class Page {
             return event.stopPropagation();
         }
         const typing = ["INPUT", "SELECT", "TEXTAREA"].includes(event.target.tagName);
-        if (typing || event.ctrlKey || event.metaKey || event.altKey || this.menus.menu) return;
+        if (typing || isShortcut(event) || this.menus.menu) return;
         if (event.key === " " && event.target.closest("button, summary, [role=button]")) return;
         const keys = {
             ArrowRight: () => this.step(), ArrowLeft: () => this.back(), " ": () => this.play(),

@@ -5,7 +5,7 @@ import { Address, keepAddress, numberIn } from "./address.js";
 import {
     MAX_SEED, control, menuControl, rangeControl, seedControl, seedIn, sliderControl,
 } from "./controls.js";
-import { clear, make } from "./elements.js";
+import { clear, loading, make } from "./elements.js";
 import { Frame } from "./frame.js";
 import { Histogram, MEASURES, TRIALS, TrialRunner, counted, duration } from "./histogram.js";
 import { NewRunSource, PAGE_KINDS, SavedSource } from "./saved.js";
@@ -45,7 +45,7 @@ export class Playground {
         this.showsExample = Boolean(address?.read("example", "1, with a bug from the menu",
             (text) => (text === "1" && this.bug?.run) || undefined, false));
         this.aboutBug = make("p", { class: "el-about-bug" });
-        this.stage = make("div", { class: "el-stage" });
+        this.stage = make("div", { class: "el-stage" }, loading());
         this.controls = make("div", { class: "el-controls" });
         this.code = make("code", {});
         this.many = make("div", { class: "el-many" }, make("button", { type: "button",

@@ -451,7 +451,7 @@ export function sentencesOf(animation) {
         }
         if (action) invited = 0;
         if (animation.ahead && animation.settled(after) && !animation.settled(before) &&
-            invited !== run.leaders()[0] && keepsLeading(run)) {
+            animation.invitesCrash && invited !== run.leaders()[0] && keepsLeading(run)) {
             [invited] = run.leaders();
             later((state) => animation.settled(state) && `Node ${run.name(run.leaders(state)[0])}` +
                 " keeps leading. What happens if you crash it?");

@@ -6,7 +6,7 @@
 import { About } from "./about.js";
 import { RunAnimation } from "./animation.js";
 import { LogCells } from "./cells.js";
-import { bisect, brief, clear, clip, draw, make, pendingIn, put } from "./elements.js";
+import { bisect, brief, clear, clip, draw, isShortcut, make, pendingIn, put } from "./elements.js";
 import { KeyPanel } from "./key.js";
 import { drawTimeouts } from "./lanes.js";
 import { crossPath, widthOf } from "./marks.js";
@@ -26,8 +26,11 @@ export const iconButton = (name, title, action) => make("button",
     { type: "button", class: `el-${name}`, "aria-label": title, title, onclick: action },
     draw("svg", { viewBox: "0 0 24 24", "aria-hidden": true }, draw("path", { d: ICONS[name] })));
 
-export const homeLink = (href) => make("a", { class: "el-home", href, "aria-label": "electionlab" },
-    "←", make("span", { text: " electionlab" }));
+// The product's name. In the course kit, it leads to the first page.
+export const homeLink = (href) => (href
+    ? make("a", { class: "el-home", href, "aria-label": "electionlab" },
+        "←", make("span", { text: " electionlab" }))
+    : make("b", { class: "el-product", text: "electionlab" }));
 
 export class SimpleView {
     // `chapters` are {title, source}; `frame` opens the full view and enlarges.
@@ -88,7 +91,7 @@ export class SimpleView {
         this.caption = make("p", { class: "el-caption", "aria-live": "polite" });
         this.main = make("button",
             { type: "button", class: "el-main", onclick: () => this.next() });
-        this.hint = make("p", { class: "el-hint" });
+        this.hint = make("p", { class: "el-hint", text: LOADING });
         this.ring = new SimpleRing(this);
         this.playButton = iconButton("play", "Play", () => this.togglePlay());
         this.tenures = make("div", { class: "el-tenures" });
@@ -110,8 +113,7 @@ export class SimpleView {
             { type: "button", class: name, title, text: label, onclick: action });
         clear(this.root, make("div", { class: "el-scene" },
             make("nav", { class: "el-top", "aria-label": "Chapters" },
-                this.frame.home && this.frame.stage === this.frame.root
-                    ? homeLink(this.frame.home) : null, this.chapterMenu,
+                this.frame.fillsPage ? homeLink(this.frame.home) : null, this.chapterMenu,
                 make("span", { class: "el-gap" }),
                 this.key.button,
                 text("A+", "Enlarge for a projector", () => this.frame.enlarge(), "el-enlarge"),
@@ -141,7 +143,7 @@ export class SimpleView {
         const { target, key } = event;
         if (target.matches("select, .el-cells-table")) return;
         if (target === this.slider && key !== " ") return;
-        if (event.ctrlKey || event.metaKey || event.altKey) return;
+        if (isShortcut(event)) return;
         if (key === "Escape" && (this.side || this.pausing)) return this.choose(null);
         if (key === " " && target.matches("button, [role=button]")) return;
         const does = { ArrowLeft: () => this.sentence(-1), ArrowRight: () => this.sentence(1),
@@ -181,6 +183,8 @@ export class SimpleView {
         const freeFrom = !this.story || this.source.changed ? lastMark : reply.last;
         this.animation =
             new RunAnimation(this.about, marks, this.story && holds ? Infinity : freeFrom);
+        // In homework, a crash may use up the only fault that the task allows.
+        this.animation.invitesCrash = !this.source.isHomework;
         // A run that is in progress opens at its current event. Of a long run, only the last 150
         // events before it are loaded.
         const now = this.story || this.source.readOnly ? 0 : reply.snapshot.event;
@@ -460,7 +464,7 @@ export class SimpleView {
 
     renderWords() {
         const { animation, t } = this, told = animation.sentences[this.sentenceNow()];
-        showStanding(this.standing, animation.stateAt(t), this.about);
+        showStanding(this.standing, animation.stateAt(t), this.about, { isSimple: true });
         const sentence = this.side
             ? "The marked nodes will be cut off from the others. Click a node to change sides."
             : this.pausing

@@ -5,7 +5,7 @@
 
 import { linkPath } from "./about.js";
 import { epochShown, sidesOf } from "./animation.js";
-import { clear, clip, draw, put } from "./elements.js";
+import { clear, clip, draw, presses, put } from "./elements.js";
 import { Layout, NODE, WORDS, apart, between, meeting, pathThrough } from "./layout.js";
 import {
     CRASH_MARK, LABEL, SIGNS, ServiceBox, arc, drawClient, drawLoss, drawSeats, drawSign, drawValue,
@@ -68,7 +68,7 @@ export class SimpleRing {
             put(halo, { tabindex: 0, role: "button" }, []);
             put(g, { role: "group", onclick: () => this.view.toggleCrash(n),
                 onkeydown: (e) => {
-                    if (e.key !== "Enter" && e.key !== " ") return;
+                    if (!presses(e)) return;
                     e.preventDefault();
                     e.stopPropagation();
                     this.view.toggleCrash(n);

@@ -6,9 +6,14 @@ import { capital, count, unbroken } from "./sentences.js";
 
 const asSentences = (...clauses) => clauses.filter(Boolean).map((x) => `${capital(x)}.`).join(" ");
 
+// These causes mostly last only until a message arrives. To a beginner they sound like a refusal,
+// so the simple view leaves them out.
+const BRIEF_CAUSES = ["not_followed", "holder_not_leading"];
+
 // Returns [the CSS class, the verdict, ...the details].
-function verdictOn({ nodes, diagnosis = {} }, about) {
-    const { success, state, summary } = diagnosis, why = diagnosis.cause && diagnosis.reason;
+function verdictOn({ nodes, diagnosis = {} }, about, isSimple) {
+    const { success, state, summary, cause, reason } = diagnosis;
+    const why = cause && !(isSimple && BRIEF_CAUSES.includes(cause)) && reason;
     if (success === "value") {
         return [{ decided: "el-led", disputed: "el-harm" }[state] ?? "el-vacant", summary, why];
     }
@@ -18,16 +23,16 @@ function verdictOn({ nodes, diagnosis = {} }, about) {
         : ["el-vacant", "nobody leads", why];
 }
 
-function standingOf(state, about) {
-    const line = verdictOn(state, about);
+function standingOf(state, about, isSimple) {
+    const line = verdictOn(state, about, isSimple);
     const stale = state.nodes[about.kinds.indexOf("resource") + 1]?.disk.resource?.stale;
     if (!stale) return line;
     return ["el-harm", `${stale > 1 ? `${stale} stale writes were` : "a stale write was"} accepted`,
         ...line.slice(1, 3)];
 }
 
-export function showStanding(element, state, about) {
-    const [look, first, ...details] = standingOf(state, about);
+export function showStanding(element, state, about, { isSimple = false } = {}) {
+    const [look, first, ...details] = standingOf(state, about, isSimple);
     const [verdict, why] = [[first], details]
         .map((clauses) => unbroken(about.byName(asSentences(...clauses))));
     if (element.textContent === `${verdict} ${why}`) return;

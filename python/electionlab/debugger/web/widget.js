@@ -1,7 +1,7 @@
 // The notebook's widget. anywidget calls `render`, and widget.py is the other half.
 
 import { showSliders } from "./article.js";
-import { make } from "./elements.js";
+import { isShortcut, loading, make } from "./elements.js";
 import { Frame } from "./frame.js";
 import { SavedPage, showPage } from "./saved.js";
 import { KernelSource } from "./sources.js";
@@ -10,9 +10,12 @@ function render({ model, el }) {
     const root = make("div", {}), source = new KernelSource(model);
     const fail = (error) => { root.textContent = `The debugger failed: ${error}`; };
     el.append(root);
+    // JupyterLab would take plain keys as its shortcuts. It still gets Shift+Enter and Ctrl+S.
+    root.addEventListener("keydown", (e) => isShortcut(e) || e.stopPropagation());
     if (model.get("controls")) return showSliders(root, source, model);
     if (model.get("shows_page")) {
         // The kernel sends a whole page, whose engine then runs in the browser.
+        root.append(loading());
         const shown = source.ask({ do: "page" }).then(({ text }) => showPage(root,
             new SavedPage(new DOMParser().parseFromString(text, "text/html")), null)).catch(fail);
         return async () => {
