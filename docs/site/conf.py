@@ -21,7 +21,7 @@ from sphinx import addnodes
 from sphinx.pycode import ModuleAnalyzer
 
 import electionlab as el
-from electionlab.classroom import course, pages
+from electionlab.classroom import pages
 from electionlab.debugger import write_runs
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -286,7 +286,7 @@ REDIRECTS = {root_doc: "index.html"} | {
 def add_kit(app: Any) -> None:
     """Writes the kit and the first page."""
     out = Path(app.outdir)
-    course.write_kit(out / "course", home="../index.html")
+    pages.write_kit(out / "course", home="../index.html")
     first = pages.first_page(ROOT / "docs/site/first_page.html", "course/students/")
     (out / "index.html").write_text(first, encoding="utf-8")
 

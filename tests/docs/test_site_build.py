@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import electionlab as el
-from electionlab.classroom import course
+from electionlab.classroom.pages import notebooks, student_copy
 from electionlab.classroom.stories import STORIES
 from tests.docs.site_build import DRAWN, build
 from tests.docs.site_build import site as site
@@ -51,14 +51,14 @@ def test_the_teachers_table_counts_the_exercises_of_every_notebook() -> None:
     page = (ROOT / "docs/teaching/index.md").read_text(encoding="utf-8")
     assert dict(re.findall(r"(\w+\.ipynb)\) \| (\d+) ", page)) == {
         path.name: str(path.read_text(encoding="utf-8").count("el.exercises.check("))
-        for path in course.notebooks()
+        for path in notebooks()
     }
 
 
 def test_each_notebook_can_be_downloaded_and_its_exercises_lead_there(site: Path) -> None:
-    for notebook in course.notebooks():
+    for notebook in notebooks():
         copy = site / "course/students/notebooks" / notebook.name
-        assert copy.read_text(encoding="utf-8") == course.student_copy(notebook)
+        assert copy.read_text(encoding="utf-8") == student_copy(notebook)
         page = (site / f"notebooks/{notebook.stem}.html").read_text(encoding="utf-8")
         exercises = notebook.read_text(encoding="utf-8").count("el.exercises.check(")
         assert (

@@ -9,6 +9,7 @@ address of a live page: ``[try it](playground.md "students/playground.html#nodes
 
 from __future__ import annotations
 
+import base64
 import html
 import json
 import posixpath
@@ -16,9 +17,13 @@ import re
 import shutil
 from pathlib import Path
 from string import Template
+from typing import Any
 
+import pygments
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
+from pygments.formatters.html import HtmlFormatter
+from pygments.lexers.python import PythonLexer
 
 from electionlab import _core
 from electionlab.classroom import articles
@@ -88,6 +93,10 @@ ADDRESSES = {
     **TEXTS,
     **{f"teaching/articles/{name}.md": f"students/{name}.html" for name in ARTICLES},
     "teaching/stories.md": "students/index.html#stories",
+    **{
+        f"../notebooks/{path.name}": f"students/{path.stem}.html"
+        for path in ROOT.glob("notebooks/*.ipynb")
+    },
 }
 
 
@@ -115,7 +124,7 @@ def _first_heading(markdown: str) -> str:
     return markdown.partition("\n")[0].removeprefix("# ")
 
 
-def outside_reference(source: str) -> str:
+def _outside_reference(source: str) -> str:
     """Returns the Markdown that follows the text of a link to a file that the kit lacks."""
     return f" (`{posixpath.normpath(f'docs/{source}')}` in electionlab's source)"
 
@@ -126,10 +135,20 @@ def _relative(address: str, page: str) -> str:
     return address.removeprefix(folder) if address.startswith(folder) else f"../{address}"
 
 
-def _render(source: str) -> str:
-    """Returns a text as HTML, with the anchors that GitHub gives it and with the kit's links."""
-    markdown, page = MarkdownIt().enable("table"), ADDRESSES[source]
-    tokens = markdown.parse((DOCS / source).read_text(encoding="utf-8"))
+def _highlight(code: str, language: str, _attributes: str = "") -> str:
+    if language != "python":
+        return ""  # markdown-it then shows the plain text
+    return str(pygments.highlight(code, PythonLexer(), HtmlFormatter(nowrap=True)))
+
+
+def _render(source: str, text: str | None = None) -> str:
+    """Returns a text as HTML, with the anchors that GitHub gives it and with the kit's links.
+
+    The text is read from the source's file, unless it is given.
+    """
+    markdown = MarkdownIt(options_update={"highlight": _highlight}).enable("table")
+    page = ADDRESSES[source]
+    tokens = markdown.parse((DOCS / source).read_text(encoding="utf-8") if text is None else text)
     for index, block in enumerate(tokens):
         if block.type == "heading_open":
             words = re.sub(r"[^\w -]", "", tokens[index + 1].content.lower())
@@ -144,7 +163,7 @@ def _render(source: str) -> str:
                 token.hidden = bool(missing)
             elif token.type == "link_close" and missing:
                 token.type = "html_inline"
-                token.content = markdown.renderInline(outside_reference(missing))
+                token.content = markdown.renderInline(_outside_reference(missing))
     body: str = markdown.renderer.render(tokens, markdown.options, {})
     # The keyboard can scroll wide code and tables only if they take the focus.
     body = body.replace("<pre>", '<pre tabindex="0">')
@@ -160,6 +179,7 @@ def _retarget(link: Token, source: str) -> str | None:
         return None
     path, mark, anchor = href.partition("#")
     target = posixpath.normpath(posixpath.join(posixpath.dirname(source), path))
+    target = target.removeprefix("../docs/")  # a notebook's way into the docs
     if "title" in link.attrs:
         address = str(link.attrs.pop("title"))
     elif target in ADDRESSES:
@@ -168,6 +188,91 @@ def _retarget(link: Token, source: str) -> str | None:
         return target
     link.attrs["href"] = _relative(address, ADDRESSES[source])
     return None
+
+
+# --- notebooks ------------------------------------------------------------------------------------
+
+#: A Markdown link that leaves the folder of the notebooks, as its text and its path.
+_OUTSIDE_LINK = re.compile(r"\[([^\[\]]+)\]\((\.\./[^)#\s]+)[^)]*\)")
+_STILL_CAPTION = (
+    '<p class="note">This is a still picture, which is live in Jupyter. Without Python, try '
+    '<a href="index.html#stories">the stories</a> or <a href="playground.html">the playground</a>.'
+    "</p>"
+)
+
+
+def student_copy(notebook: Path) -> str:
+    """Returns the text of a notebook that links to no file but notebooks, and gives no result away.
+
+    Other links become plain references, because Jupyter opens nothing above its folder. Of the
+    outputs, only the still pictures of the widgets remain.
+    """
+    content = json.loads(notebook.read_text(encoding="utf-8"))
+    for cell in content["cells"]:
+        if cell["cell_type"] == "markdown":
+            text = _OUTSIDE_LINK.sub(_link_as_text, "".join(cell["source"]))
+            cell["source"] = text.splitlines(keepends=True)
+            continue
+        cell["execution_count"] = None
+        if "widget" not in cell["metadata"].get("tags", []):
+            cell["outputs"] = []
+    return json.dumps(content, indent=1, sort_keys=True, ensure_ascii=False) + "\n"
+
+
+def _link_as_text(link: re.Match[str]) -> str:
+    text, source = link[1], link[2].removeprefix("../docs/")
+    folder, _, page = ADDRESSES.get(source, "").partition("#")[0].partition("/")
+    if folder == "students":
+        return f"{text} (`{page}` among the course's pages)"
+    return text + _outside_reference(source)
+
+
+def _cells_of(notebook: Path) -> list[dict[str, Any]]:
+    return list(json.loads(notebook.read_text(encoding="utf-8"))["cells"])
+
+
+def _notebook_title(notebook: Path) -> str:
+    return _first_heading("".join(_cells_of(notebook)[0]["source"]))
+
+
+def _notebook_link(notebook: Path, students: str = "") -> str:
+    return f'<a href="{students}{notebook.stem}.html">{html.escape(_notebook_title(notebook))}</a>'
+
+
+def _render_notebook(notebook: Path, following: Path | None) -> str:
+    """Returns a notebook with its saved outputs as HTML. The predictions are saved folded."""
+    source, parts = f"../notebooks/{notebook.name}", []
+    for cell in _cells_of(notebook):
+        text = "".join(cell["source"])
+        if cell["cell_type"] == "markdown":
+            parts.append(_render(source, text))
+            continue
+        outputs = [_render_output(output) for output in cell["outputs"]]
+        if "widget" in cell["metadata"].get("tags", []):
+            outputs[-2:] = [outputs[-1], _STILL_CAPTION]  # the saved caption says "run this cell"
+        shown = "".join(outputs).replace("<pre>", '<pre tabindex="0">')
+        parts += [_render(source, f"```python\n{text}\n```"), f'<div class="output">{shown}</div>']
+    if following:
+        parts.append(f"<p><b>Next:</b> {_notebook_link(following)}</p>")
+    # The link holds the file itself, because browsers ignore `download` for a local file.
+    copy = base64.b64encode(student_copy(notebook).encode()).decode()
+    note = (
+        '<p class="note">This page shows saved results. To change the code or to check an '
+        'exercise, <a href="installation.html#on-your-computer">install electionlab</a> and '
+        f'<a href="data:application/x-ipynb+json;base64,{copy}" download="{notebook.name}">'
+        "download the notebook</a>.</p>"
+    )
+    return "".join(parts).replace("</h1>", f"</h1>{note}", 1)
+
+
+def _render_output(output: dict[str, Any]) -> str:
+    data = output.get("data") or {"text/plain": output["text"]}
+    if "image/png" in data:
+        address = f"data:image/png;base64,{data['image/png'].strip()}"
+        return f'<img alt="The figure of this cell" src="{address}">'
+    if "text/html" in data:
+        return "".join(data["text/html"])
+    return f"<pre>{html.escape(''.join(data['text/plain']).rstrip())}</pre>"
 
 
 # --- whole pages ----------------------------------------------------------------------------------
@@ -208,11 +313,6 @@ def first_page(template: Path, students: str, home: str = "index.html") -> str:
         picture = f'<img src="{students}images/{name}.png" alt="{alt}">'
         return f'<li><a href="{students}{address}">{picture}{title}</a>{text}</li>'
 
-    def notebook(path: Path) -> str:
-        first_cell = json.loads(path.read_text(encoding="utf-8"))["cells"][0]
-        title = html.escape(_first_heading("".join(first_cell["source"])))
-        return f'<li><a href="{students}notebooks/{path.name}" download>{title}</a></li>'
-
     body = _fill(
         template,
         students=students,
@@ -226,7 +326,7 @@ def first_page(template: Path, students: str, home: str = "index.html") -> str:
             card(f"{name}.html", name, title_of(f"teaching/articles/{name}.md"), alt)
             for name, alt in ARTICLES.items()
         ),
-        notebooks="\n".join(map(notebook, notebooks())),
+        notebooks="\n".join(f"<li>{_notebook_link(path, students)}</li>" for path in notebooks()),
     )
     return _document("electionlab: a laboratory for leader election", body)
 
@@ -238,8 +338,8 @@ def write_article(name: str, folder: Path) -> Path:
     return path
 
 
-def write_pages(folder: Path, home: str | None = None) -> None:
-    """Writes all pages of the kit and their pictures, and replaces existing ones.
+def write_kit(folder: Path, home: str | None = None) -> None:
+    """Writes the pages, pictures and notebooks of the kit, and replaces existing ones.
 
     Args:
         folder: The kit's top folder.
@@ -252,7 +352,7 @@ def write_pages(folder: Path, home: str | None = None) -> None:
         return _relative(home or own, page)
 
     students = folder / "students"
-    for made in (students / "images", folder / "solutions"):
+    for made in (students / "images", students / "notebooks", folder / "solutions"):
         made.mkdir(parents=True, exist_ok=True)
     for name in (*STORIES, *ARTICLES):
         picture = DOCS / f"images/thumbnails/{name}.png"
@@ -270,10 +370,17 @@ def write_pages(folder: Path, home: str | None = None) -> None:
         root = f'<div data-home="{home_of(f"students/{path.name}")}" id="debugger"'
         write_page(path, path.read_text(encoding="utf-8").replace('<div id="debugger"', root, 1))
 
-    for source, page in TEXTS.items():
+    def write_text(page: str, title: str, text: str, look: str = "text") -> None:
         header = f'<header><a href="{home_of(page)}">electionlab</a></header>'
-        body = f'<div class="text">{header}<main>{_render(source)}</main></div>'
-        write_page(folder / page, _document(title_of(source), body))
+        body = f'<div class="{look}">{header}<main>{text}</main></div>'
+        write_page(folder / page, _document(title, body))
+
+    for source, page in TEXTS.items():
+        write_text(page, title_of(source), _render(source))
+    for path, following in zip(notebooks(), [*notebooks()[1:], None], strict=True):
+        (students / "notebooks" / path.name).write_bytes(student_copy(path).encode())
+        text = _render_notebook(path, following)
+        write_text(f"students/{path.stem}.html", _notebook_title(path), text, "text notebook")
     for template, page in (("teacher", "index.html"), ("students", "students/index.html")):
         text = first_page(_WEB / f"{template}.html", _relative("students/", page), home_of(page))
         write_page(folder / page, text)

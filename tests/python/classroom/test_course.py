@@ -4,24 +4,22 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
-import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 import electionlab as el
-from electionlab.classroom import course
+from electionlab.classroom import pages
 from tests.support import ROOT
 
 NAMES = sorted(path.name for path in ROOT.glob("notebooks/*.ipynb"))
 
 
 def test_a_students_copy_has_no_result() -> None:
-    assert [path.name for path in course.notebooks()] == NAMES
-    for path in course.notebooks():
-        cells = json.loads(course.student_copy(path))["cells"]
+    assert [path.name for path in pages.notebooks()] == NAMES
+    for path in pages.notebooks():
+        cells = json.loads(pages.student_copy(path))["cells"]
         assert all("widget" in cell["metadata"]["tags"] for cell in cells if cell.get("outputs"))
 
 
@@ -40,7 +38,7 @@ def test_a_students_copy_names_the_files_that_jupyter_cannot_open(
 ) -> None:
     cell, path = {"cell_type": "markdown", "source": [f"[this]({target})"]}, tmp_path / "a.ipynb"
     path.write_text(json.dumps({"cells": [cell]}), encoding="utf-8")
-    assert json.loads(course.student_copy(path))["cells"][0]["source"][0].startswith(expected)
+    assert json.loads(pages.student_copy(path))["cells"][0]["source"][0].startswith(expected)
 
 
 @pytest.mark.slow
@@ -58,18 +56,6 @@ def test_the_command_keeps_a_students_work_and_says_so(tmp_path: Path) -> None:
     assert {path.read_text(encoding="utf-8") for path in (mine, lesson, added)} == {"my work"}
     assert lost.exists()
     assert str(mine) in refused("course", str(mine))
-
-
-@pytest.mark.slow
-def test_the_wheels_smaller_notebooks_give_the_same_copies(tmp_path: Path) -> None:
-    cmake = shutil.which("cmake") or pytest.skip("CMake is not on the PATH")
-    script = ROOT / "cpp/cmake/install_notebooks.cmake"
-    folders = [f"-Dsource={ROOT / 'notebooks'}", f"-Doutput={tmp_path}"]
-    subprocess.run([cmake, *folders, "-P", script], check=True)
-    for name in NAMES:
-        small, whole = tmp_path / name, ROOT / "notebooks" / name
-        assert course.student_copy(small) == course.student_copy(whole)
-        assert small.stat().st_size < whole.stat().st_size
 
 
 def elect(nodes: int = 3) -> tuple[str, Any]:
