@@ -317,6 +317,13 @@ with sync_playwright() as play: print(play.chromium.executable_path)')
     export CHROMIUM
 }
 
+# Playwright can drive only a Firefox of its own, so Mozilla's Marionette drives Debian's. Other
+# systems lack that package, and skip its tests.
+setup_firefox() {
+    install_group firefox
+    command -v firefox-esr >/dev/null || (apt_install firefox-esr) || true
+}
+
 # axe-core finds what makes a page hard to use with a keyboard, a screen reader or weak eyes.
 # ESLint checks the JavaScript. Its version 9 is the last that runs on Debian 12's Node.js 18.
 setup_npm_packages() {

@@ -16,7 +16,7 @@
 #   slow          the other tests in tests/python, and the fuzzers of the file readers
 #   docs          the examples in the pages, and all notebooks
 #   instructions  the pinned instruction counts (valgrind)
-#   browser       ESLint, the debugger and the site (npm, Chromium)
+#   browser       ESLint, the debugger and the site (npm, Chromium; outside CI also Firefox)
 #   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
 #   sanitize      all C++ tests under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
 # Only in `all`:
@@ -182,6 +182,7 @@ group_macos() {
 group_browser() {
     install_group docs
     setup_browser
+    [ -n "$ci_part" ] || setup_firefox
     setup_npm_packages
     NODE_PATH=$root/build/npm/node_modules build/npm/node_modules/.bin/eslint \
         --config dev/eslint.config.cjs python/electionlab/debugger/web
