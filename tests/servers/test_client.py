@@ -16,6 +16,7 @@ import logging
 import logging.handlers
 import os
 import secrets
+import select
 import shutil
 import signal
 import socket
@@ -37,6 +38,7 @@ import psutil
 import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
+from kazoo.security import make_digest_acl
 
 from bench.servers.etcd import EtcdCluster
 from bench.servers.harness.processes import Processes
@@ -684,6 +686,26 @@ def test_a_block_that_swallows_cancellations_is_cancelled_again(
 
 
 @etcd_only
+@pytest.mark.parametrize("cleanup_s", [0, DEADLINE_S])
+def test_a_cleanup_that_is_cut_short_is_logged(
+    server: Server, new: Contenders, records: Records, cleanup_s: float
+) -> None:
+    async def main() -> None:
+        async with new(server, ttl_s=4) as election, election.lead():
+            try:
+                server.delete(*server.keys(new.path))
+                await asyncio.Event().wait()
+            finally:
+                if cleanup_s:
+                    await asyncio.sleep(cleanup_s)
+
+    asyncio.run(main())
+    # The election's own thread reports the loss.
+    of_the_loop = [record for record in records if record.thread == threading.get_ident()]
+    assert len(messages(of_the_loop, logging.WARNING)) == bool(cleanup_s)
+
+
+@etcd_only
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="it does not count cancellations")
 def test_a_loss_does_not_hide_another_cancellation(server: Server, new: Contenders) -> None:
     async def main() -> None:
@@ -1122,6 +1144,14 @@ def leading(
             process.kill()
 
 
+def without_proc() -> list[str]:
+    """A prefix with which the command can follow only a process group, as on macOS."""
+    prefix = ["unshare", "-Urm", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"]
+    if subprocess.call([*prefix, "true"]):
+        pytest.skip("this system allows no mount namespaces")
+    return prefix
+
+
 def test_the_command_passes_the_token_signals_and_the_exit_code(
     server: Server, new: Contenders
 ) -> None:
@@ -1207,12 +1237,13 @@ def test_a_signal_reaches_all_processes_and_a_second_one_kills_them(
 @pytest.mark.parametrize(
     ("script", "number"),
     [
-        ("trap 'exit 0' TERM; sh -c 'echo; exec sleep 600' | cat", signal.SIGTERM),
+        ("sh -c 'echo; exec sleep 600' | cat", signal.SIGTERM),
+        ("trap 'exit 0' TERM; sh -c 'echo; exec sleep 600' | cat & wait", signal.SIGTERM),
         ("(while kill -0 $$; do sleep 0.01; done; echo; exec sleep 600) &", signal.SIGTERM),
-        ("trap 'exit 0' TERM; (kill -STOP $$; echo; exec sleep 600)", signal.SIGTERM),
+        ("trap 'exit 0' TERM; (kill -STOP $$; echo; exec sleep 600) & wait", signal.SIGTERM),
         ("sh -c 'echo; exec sleep 600' | cat", signal.SIGHUP),
     ],
-    ids=["pipeline", "orphan", "stopped", "closed terminal"],
+    ids=["pipeline", "trap", "orphan", "stopped", "closed terminal"],
 )
 def test_a_job_that_a_signal_cuts_short_is_logged_and_never_exits_with_0(
     server: Server, new: Contenders, script: str, number: signal.Signals
@@ -1222,6 +1253,117 @@ def test_a_job_that_a_signal_cuts_short_is_logged_and_never_exits_with_0(
         command.send_signal(number)
         assert command.wait(DEADLINE_S) == 128 + number
         assert number.name in command.stderr.read()
+
+
+#: A daemon and its worker, which both report signals and go on. The worker prints the two ids. The
+#: daemon exits with the code that it reads. SIGWINCH shows that the worker has nothing to report.
+DAEMON = """
+trap "echo daemon" TERM INT
+env --default-signal sh -c '
+    trap "echo worker" TERM INT; trap "echo quiet" WINCH
+    echo $PPID $$; while :; do sleep 0.05; done' &
+until read code; do :; done; exit $code
+"""
+
+
+def read_line(command: Any) -> str:
+    """Reads a line of the job's output, and fails instead of waiting forever."""
+    line = b""
+    while not line.endswith(b"\n"):
+        assert select.select([command.stdout], [], [], DEADLINE_S)[0]
+        line += os.read(command.stdout.fileno(), 1) or b"\n"
+    return line.decode().strip()
+
+
+def assert_no_more_signals(command: Any) -> None:
+    time.sleep(0.3)  # The command takes two signals in quick succession for one.
+    command.send_signal(signal.SIGWINCH)
+    assert read_line(command) == "quiet"
+
+
+@etcd_only
+@pytest.mark.parametrize(("code", "has_proc"), [(0, True), (7, True), (0, False)])
+def test_sigterm_reaches_the_workers_only_after_the_program_has_ended_and_they_may_finish(
+    server: Server, new: Contenders, code: int, has_proc: bool
+) -> None:
+    prefix = [] if has_proc else without_proc()
+    with leading(server, new, DAEMON, "--ttl=4", prefix=prefix) as command:
+        _, worker = map(int, read_line(command).split())
+        command.terminate()
+        assert read_line(command) == "daemon"
+        assert_no_more_signals(command)
+        print(code, file=command.stdin, flush=True)
+        assert read_line(command) == "worker"
+        time.sleep(2 if code else 0)  # After a failure, the worker would be killed now.
+        assert_no_more_signals(command)
+        assert server.keys(new.path)
+        os.kill(worker, signal.SIGKILL)
+        assert command.wait(DEADLINE_S) == (code or 128 + signal.SIGTERM)
+
+
+@etcd_only
+@pytest.mark.parametrize(("end", "code"), [("second signal", 137), ("loss", 124)])
+def test_a_second_signal_or_a_loss_ends_all_processes_while_the_program_stops(
+    server: Server, new: Contenders, end: str, code: int
+) -> None:
+    with leading(server, new, DAEMON) as command:
+        daemon, worker = map(int, read_line(command).split())
+        command.terminate()
+        assert read_line(command) == "daemon"
+        assert_no_more_signals(command)
+        if end == "loss":
+            server.delete(*server.keys(new.path))
+        else:
+            command.terminate()
+        assert command.wait(DEADLINE_S) == code
+        assert not any(map(is_running, (daemon, worker)))
+
+
+@etcd_only
+def test_ctrl_c_reaches_the_program_and_its_workers_at_once_and_only_once(
+    server: Server, new: Contenders
+) -> None:
+    with leading(server, new, DAEMON) as command:
+        read_line(command)
+        command.send_signal(signal.SIGINT)
+        assert {read_line(command), read_line(command)} == {"daemon", "worker"}
+        print(1, file=command.stdin, flush=True)
+        assert_no_more_signals(command)
+
+
+@etcd_only
+@pytest.mark.parametrize(("code", "has_proc"), [(137, True), (7, True), (137, False)])
+def test_the_workers_of_a_failed_program_get_sigterm_and_sigkill_before_the_next_copy_leads(
+    server: Server, new: Contenders, code: int, has_proc: bool
+) -> None:
+    prefix = [] if has_proc else without_proc()
+    with leading(server, new, DAEMON, "--ttl=4", prefix=prefix) as command:
+        daemon, worker = map(int, read_line(command).split())
+        successor = new.queue(server, new(server))
+        if code == 137:
+            os.kill(daemon, signal.SIGKILL)
+        else:
+            print(code, file=command.stdin, flush=True)
+        assert read_line(command) == "worker"
+        if code == 7:
+            command.terminate()  # A later request to stop does not lift the limit.
+        successor.result(DEADLINE_S)
+        assert not is_running(worker)
+        assert command.wait(DEADLINE_S) == code
+
+
+@etcd_only
+def test_after_an_exit_with_0_the_workers_get_no_signal_until_the_command_does(
+    server: Server, new: Contenders
+) -> None:
+    with leading(server, new, DAEMON) as command:
+        daemon, _ = map(int, read_line(command).split())
+        print(0, file=command.stdin, flush=True)
+        wait_until(lambda: not is_running(daemon), "the program has ended")
+        assert_no_more_signals(command)
+        command.terminate()
+        assert read_line(command) == "worker"
+        assert_no_more_signals(command)
 
 
 @etcd_only
@@ -1241,11 +1383,8 @@ def test_the_command_reaps_orphans_as_pid_1(server: Server, new: Contenders) -> 
 def test_without_proc_the_job_is_the_programs_process_group(
     server: Server, new: Contenders
 ) -> None:
-    without_proc = ["unshare", "-Urm", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"]
-    if subprocess.call([*without_proc, "true"]):
-        pytest.skip("this system allows no mount namespaces")
     script = "(while kill -0 $$; do sleep 0.01; done; exec sh -c 'echo $$; exec sleep 600') &"
-    with leading(server, new, script, prefix=without_proc) as command:
+    with leading(server, new, script, prefix=without_proc()) as command:
         orphan = int(command.stdout.readline())
         read_until(command.stderr.fileno(), "still leading.*the process group")
         command.terminate()
@@ -1610,6 +1749,27 @@ def test_strangers_cannot_touch_the_znodes_of_a_user(
             zk.set(f"{new.path}-data", b"forged")
     a.resign()
     b.campaign(DEADLINE_S).put(f"{new.path}-data", "y")
+
+
+@zookeeper_only
+def test_a_user_needs_no_rights_above_its_own_znode(server: Server, new: Contenders) -> None:
+    own, login = f"{new.path}/mail", {"user": "mail", "password": PASSWORD}
+    with server.kazoo() as zk:
+        zk.create(new.path)
+        zk.create(own, acl=[make_digest_acl("mail", PASSWORD, all=True)])
+        zk.set_acls(new.path, [make_digest_acl("admin", PASSWORD, all=True)])
+    election = new(server, path=f"{own}/jobs/send", **login)
+    with election.lead(DEADLINE_S) as leadership:
+        assert next(election.observe()) == ("a", leadership.token)
+        assert election.get(f"{own}/b/c/d") is None
+        for key, value in itertools.product([own, f"{own}/a", f"{own}/b/c/d"], [b"1", b"2"]):
+            leadership.put(key, value)
+            assert election.get(key) == value
+        with pytest.raises(RefusedError):
+            leadership.put(f"{new.path}/other", "x")
+    assert election.leader() is None
+    with pytest.raises(RefusedError, match="parents"):
+        new(server, path=f"{new.path}/other", **login).campaign(DEADLINE_S)
 
 
 @zookeeper_only

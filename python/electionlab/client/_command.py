@@ -10,8 +10,10 @@ import contextlib
 import errno
 import logging
 import logging.handlers
+import math
 import os
 import queue
+import re
 import shutil
 import signal
 import sys
@@ -34,9 +36,11 @@ _SAME_SIGNAL_S = 0.1
 
 _HELP = f"""\
 The program gets the fencing token in ELECTIONLAB_TOKEN. This copy leads until
-the program and all its descendants have ended. If the leadership is lost, they
-get SIGTERM and then SIGKILL. SIGTERM and Ctrl-C are passed to all of them, and
-a second such signal kills them.
+the program and all its descendants have ended. If the leadership is lost or the
+program fails, they get SIGTERM and then SIGKILL.
+
+SIGTERM is passed to the program first, and to the remaining processes when it
+has ended. Ctrl-C is passed to all at once. A second such signal kills them.
 
 Exit codes: the program's, or 128 plus the signal that ended the job, or:
   {NOT_ELECTED}  another copy leads, and --no-wait was given
@@ -92,9 +96,14 @@ def main(arguments: Sequence[str] | None = None, prog: str | None = None) -> int
     """Runs the command, and returns its exit code."""
     words, parser = list(sys.argv[1:] if arguments is None else arguments), _parser(prog)
     split = words.index("--") if "--" in words else len(words)
-    options, program = vars(parser.parse_args(words[:split])), words[split + 1 :]
+    known, unknown = parser.parse_known_args(words[:split])
+    options, program = vars(known), words[split + 1 :]
     if not program:
         parser.error("the program is missing; write it after --")
+    if unknown:
+        # argparse would also print the values, and one of them may be a password.
+        option = re.match(r"--[\w-]+|-\w", unknown[0])
+        parser.error(f"unknown option {option[0]}" if option else "give only one PATH before --")
     if not hasattr(os, "killpg"):
         parser.error("this system has no process groups; use Linux, macOS or WSL")
     if options["user"] is not None:
@@ -241,13 +250,22 @@ class _Supervisor:
     def _supervise(self, job: Job, leadership: Leadership) -> int:
         """Passes signals on until the job or the leadership ends, and returns the job's code."""
         wait, got_sighup, was_killed = LongWait(), False, False
+        rest_got_sigterm, kill_at_s = False, math.inf
         while job.is_running() and job.has_watchdog and not leadership.lost:
             job.set_deadline(leadership._until_s + leadership._grace_s)
+            if now_s() >= kill_at_s and not was_killed:
+                self._signals.append(signal.SIGKILL)
             while self._signals:
                 number = self._signals.pop(0)
                 if number == signal.SIGKILL:
                     job.stop(number)
                     was_killed = True
+                elif number == signal.SIGTERM:
+                    # Only the program gets it now, because a daemon stops its own workers.
+                    if job.exit_code is None:
+                        _forward(job, number)
+                        log.warning("sent SIGTERM to the program (%d)", job.pid)
+                        send_signal(job.processes(), signal.SIGCONT)
                 elif number in self._stop_signals:
                     send_signal(job.stop(number), signal.SIGCONT)  # A stopped process cannot end.
                 else:
@@ -257,6 +275,13 @@ class _Supervisor:
             if got_sighup and job.exit_code == 128 + signal.SIGHUP and not self._stop_signal:
                 self._stop_signal = signal.SIGHUP
                 job.stop(signal.SIGHUP)
+            if job.exit_code is not None and not (rest_got_sigterm or was_killed):
+                if has_failed := job.exit_code != 0 and not self._stop_signal:
+                    # The workers of a dead daemon must not keep the next copy from leading.
+                    kill_at_s = now_s() + leadership.ttl_s / 2
+                if has_failed or self._stop_signal == signal.SIGTERM:
+                    send_signal(job.stop(signal.SIGTERM), signal.SIGCONT)
+                    rest_got_sigterm = True
             if was_killed:  # A process may have left its group just before the signal.
                 send_signal(job.processes(), signal.SIGKILL)
             if (self._stop_signal or job.exit_code is not None) and (waited_s := wait.due_s()):
@@ -274,7 +299,7 @@ class _Supervisor:
 
 
 def _forward(job: Job, number: int) -> None:
-    """Passes on a signal that does not ask the job to stop."""
+    """Passes a signal to the program alone, except for SIGWINCH, which all processes get."""
     if number == signal.SIGWINCH:
         send_signal(job.processes(), number)
     elif job.exit_code is None:

@@ -511,6 +511,12 @@ def _cancelling_at_loss(leadership: Leadership) -> Iterator[None]:
                 if not task.cancel():
                     return
                 cancels += 1
+                if cancels == 2:
+                    log.warning(
+                        "%s: its block still runs after the loss, so it is cancelled again, which "
+                        "cuts any cleanup short",
+                        leadership._election._label,
+                    )
         else:
             left_s = leadership.remaining_s
         timer = loop.call_later(max(0.001, min(SLICE_S, left_s)), check)
@@ -654,7 +660,7 @@ class Election(abc.ABC):
         ttl_s: The TTL of the lease, or the session timeout, in seconds. A crashed leader is
             replaced after about this time. If the servers grant another value, the client uses
             that one and logs a warning.
-        user: The user of etcd, or of ZooKeeper's digest scheme.
+        user: The user of etcd, or of ZooKeeper's digest scheme. The name must have no colon.
         password: That user's password.
         ca_file: A PEM file of the authorities that may sign the servers' certificates. The default
             is those of the operating system. Each of the last four arguments turns TLS on.

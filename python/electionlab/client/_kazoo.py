@@ -264,8 +264,13 @@ class _Session:
         where = self.link.endpoint if self.link else "ZooKeeper"
         name = type(error).__name__
         if isinstance(error, _REFUSAL_ERRORS):
-            hint = "; check the user and the password" if "Auth" in name or "ACL" in name else ""
-            return RefusedError(f"{where} refused access to {what} ({name}){hint}")
+            text = f"{where} refused access to {what} ({name})"
+            if "Auth" in name or "ACL" in name:
+                text += (
+                    "; check the user and the password, and the rights (ACL) of this znode and its "
+                    "parents, which another user may have created"
+                )
+            return RefusedError(text)
         if isinstance(error, exceptions.AuthFailedError | exceptions.SessionClosedRequireSaslError):
             return HandshakeError(f"{where}: the login failed ({name})")
         return UnavailableError(f"{where}: {name}")
@@ -469,17 +474,22 @@ class _ZooKeeperEntry(Entry):
         self._record_renewal(link, sent_s)
 
     def put(self, key: str, value: bytes) -> bool:
-        session, paths = self._service.session, [key]
-        while (parent := posixpath.dirname(paths[0])) != "/":
-            paths.insert(0, parent)
-        stats = session.call(key, lambda zk: [zk.exists_async(path) for path in paths])
+        session = self._service.session
+
+        def exists(path: str) -> Any:
+            return session.call(key, lambda zk: [zk.exists_async(path)])[0]
+
+        # `exists` needs the right to read, which the user may lack above its own znodes.
+        missing, nearest = [], key
+        while nearest != "/" and (stat := exists(nearest)) is None:
+            missing.append(nearest)
+            nearest = posixpath.dirname(nearest)
 
         def write(transaction: Any) -> None:
-            for path, stat in zip(paths, stats, strict=True):
-                if stat is None:
-                    transaction.create(path, value if path == key else b"")
-                elif path == key:
-                    transaction.set_data(key, value, stat.version)
+            for path in reversed(missing):
+                transaction.create(path, value if path == key else b"")
+            if not missing:
+                transaction.set_data(key, value, stat.version)
 
         return self._commit(session, key, write)
 

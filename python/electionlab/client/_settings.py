@@ -135,6 +135,9 @@ def make_settings(
         user and isinstance(user, str) and isinstance(password, str)
     ):
         raise ValueError("user and password: give both as strings, or neither")
+    if user and ":" in user:
+        # This is etcdctl's "name:password", which errors and the servers' logs would repeat.
+        raise ValueError("user=...: must be a name without ':'; give the password separately")
     return Settings(addresses, _Resolver(addresses).resolve, timeout_s, tls, user, password)
 
 

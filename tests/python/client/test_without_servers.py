@@ -20,6 +20,7 @@ import pytest
 
 from electionlab import client
 from electionlab.client import ClosedError, Election, EtcdElection, ZooKeeperElection
+from electionlab.client._command import main
 from electionlab.client._waiting import in_signal_handler
 from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
 
@@ -126,6 +127,7 @@ def test_tls_is_never_dropped_in_silence() -> None:
         {"endpoints": ["host:1", "me:hunter2@host:1"]},
         {"endpoints": b"me:hunter2@host:1"},
         {"password": "hunter2"},
+        {"password": "hunter2", "user": "me:hunter2"},
         {"user": "me", "password": b"hunter2"},
         {"sasl_options": {"password": "hunter2"}},
         {"sasl_options": "me:hunter2"},
@@ -139,6 +141,27 @@ def test_an_error_does_not_repeat_a_secret(arguments: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match=list(arguments)[-1]) as caught:
         ZooKeeperElection(**{"endpoints": "host:1", "path": "/jobs", **arguments})
     assert "hunter2" not in "".join(traceback.format_exception(caught.value))
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "--user me:hunter2 /jobs -- missing",
+        "--password=hunter2 /jobs -- missing",
+        "--password hunter2 /jobs -- missing",
+        "/jobs --password hunter2 -- missing",
+        "/jobs -phunter2 -- missing",
+        "/jobs --user me hunter2 -- missing",
+        "/jobs missing --password hunter2",
+    ],
+)
+def test_the_command_refuses_a_password_among_its_options_without_repeating_it(
+    words: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("ELECTIONLAB_PASSWORD", "hunter2")
+    with pytest.raises(SystemExit, match="2"):
+        main(["--etcd", "host:1", *words.split()])
+    assert "hunter2" not in "".join(capsys.readouterr())
 
 
 def test_a_missing_library_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
