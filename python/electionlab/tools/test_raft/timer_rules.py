@@ -148,6 +148,11 @@ def _take_vote_request(script: Script, candidate: int, voter: int) -> Sent:
 def _ask_for_vote(script: Script, candidate: int, voter: int) -> bool:
     """Returns whether a voter grants a request of a term that is new to it. The reply is lost."""
     script.campaign([candidate], [voter])
+    return _gets_vote(script, candidate, voter)
+
+
+def _gets_vote(script: Script, candidate: int, voter: int) -> bool:
+    """Delivers a candidate's request, and returns whether it is granted. The reply is lost."""
     if not script.deliver(_take_vote_request(script, candidate, voter)):
         script.wait(voter, 50)  # a handler may sleep before it replies
     return _is_granted(script.take(voter, kinds=VOTING))
@@ -386,14 +391,20 @@ def _idle_repair(script: Script) -> Outcome | None:
 
 
 def _must_grant(
-    script: Script, rule: str, candidate: int, voter: int, setting: str, why: str
+    script: Script,
+    rule: str,
+    candidate: int,
+    voter: int,
+    setting: str,
+    why: str,
+    ask: Callable[[Script, int, int], bool] = _ask_for_vote,
 ) -> Outcome | None:
     """Checks that a voter grants a vote at last. It may refuse while it still trusts a leader."""
     refusals = 0
     for _ in range(_ATTEMPTS):
         # A refused pre-vote ends the attempt, and does not count.
         with contextlib.suppress(MissedError):
-            if _ask_for_vote(script, candidate, voter):
+            if ask(script, candidate, voter):
                 return None
             refusals += 1
         if refusals == _REFUSALS:
@@ -402,8 +413,7 @@ def _must_grant(
                 rule,
                 f"node {voter} never votes for node {candidate}, although {why}",
                 setting,
-                f"Node {candidate} asks node {voter} in {refusals} terms that are new to it, and "
-                "gets no vote.",
+                f"Node {candidate} asks node {voter} in {refusals} new terms, and gets no vote.",
             )
         script.depose(voter, [candidate])
         _wait(script, voter, _timeouts(script).longest_ms / 3)
@@ -441,10 +451,30 @@ def _shorter_but_later(script: Script) -> Outcome | None:
     return _must_grant(script, "vote_for_current_log", 3, 1, setting, why)
 
 
+def _vote_after_refusal(script: Script) -> Outcome | None:
+    """Needs five nodes, because the outdated node 3 gets pre-votes only from nodes 4 and 5."""
+    script.elect(1, [2, 3])
+    script.replicate(1, [2], script.propose(1))
+    script.take()
+
+    def ask(script: Script, candidate: int, voter: int) -> bool:
+        script.campaign([3, candidate], [voter, 4, 5])
+        # A vote for node 3 is another mistake, which the schedules for safety find.
+        return _gets_vote(script, 3, voter) or _gets_vote(script, candidate, voter)
+
+    setting = (
+        "Node 1 leads, and replicates a value only to node 2. In each later term, the outdated "
+        "node 3 asks node 1 first, and is refused."
+    )
+    why = "their logs are equal and node 3 did not get the vote"
+    return _must_grant(script, "vote_for_current_log", 2, 1, setting, why, ask)
+
+
 def _schedule(
     description: str,
     trial: Callable[[Script], Outcome | None],
     *,
+    nodes: int = 3,
     trials: int = _TRIALS,
     needs_log: bool = False,
 ) -> Schedule:
@@ -459,7 +489,7 @@ def _schedule(
                 return outcome
         return outcome._replace(cluster=without_leftovers(outcome.cluster)) if record else outcome
 
-    return Schedule(description, 3, 1, play, needs_log)
+    return Schedule(description, nodes, 1, play, needs_log)
 
 
 SCHEDULES = {
@@ -484,5 +514,12 @@ SCHEDULES = {
     ),
     "shorter-log": _schedule(
         "a candidate with a shorter but later log", _shorter_but_later, trials=1, needs_log=True
+    ),
+    "vote-after-refusal": _schedule(
+        "an outdated candidate and then a current one, in the same term",
+        _vote_after_refusal,
+        nodes=5,
+        trials=1,
+        needs_log=True,
     ),
 }

@@ -146,6 +146,14 @@ class NeedsLongerLog(Raft):
         return not self.log or message.last_log_index > len(self.log)
 
 
+class RefusalSpendsVote(Raft):
+    def on_request_vote(self, sender, message):
+        if message.term == self.term and self.voted_for is None:
+            self.voted_for = sender
+            self.store()
+        super().on_request_vote(sender, message)
+
+
 class ForgetsLaggards(Raft):
     def on_append_entries(self, sender, message):
         if message.leader_commit > len(self.log):

@@ -25,6 +25,7 @@ MISTAKES = [
     ("BeatsOnlyInTermOne", "second-term", "leader_sends_heartbeats"),
     ("GrantStopsTimer", "refused-votes", "follower_times_out"),
     ("NeedsLongerLog", "equal-logs", "vote_for_current_log"),
+    ("RefusalSpendsVote", "vote-after-refusal", "vote_for_current_log"),
     ("NeedsAllVotes", "bare-majority", "majority_elects"),
     ("NeedsAllCopies", "bare-majority", "majority_commits"),
     ("ForgetsLaggards", "bare-majority", "followers_catch_up"),
@@ -55,7 +56,7 @@ def test_every_rule_has_a_mistake():
 
 @pytest.mark.parametrize(("name", "schedule", "rule"), MISTAKES)
 def test_a_mistake_breaks_its_rule(name, schedule, rule, impatient):
-    with raft(name) as program:
+    with raft(name, progress.SCHEDULES[schedule].nodes) as program:
         stall = progress.SCHEDULES[schedule].play(program, 1, False).stall
     assert stall is not None
     assert stall.rule == rule
@@ -81,6 +82,13 @@ def test_a_correct_raft_reaches_every_situation_and_passes(name):
                 outcome = schedule.play(program, 1, False)
                 found = outcome.stall, outcome.missed, outcome.cluster.history.broken
                 assert found == (None, "", None), f"{title}, seed 1"
+
+
+@pytest.mark.parametrize("name", ["pre-vote", "Sticky"])
+def test_a_correct_raft_still_has_its_vote_after_a_refusal(name):
+    with raft(name, 5) as program:
+        outcome = progress.SCHEDULES["vote-after-refusal"].play(program, 1, False)
+    assert (outcome.stall, outcome.missed, outcome.cluster.history.broken) == (None, "", None)
 
 
 def test_a_repeated_vote_request_is_no_timeout():
