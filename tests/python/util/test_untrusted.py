@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gzip
 import hashlib
 import json
@@ -13,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 from typer.testing import CliRunner
 
@@ -78,7 +80,9 @@ def test_only_regular_files_are_opened(read: Callable[[Path], object], tmp_path:
     listener.close()
 
 
-@pytest.mark.parametrize("name", ["trace", "grade", "task", "seeds", "calibration", "scenario"])
+@pytest.mark.parametrize(
+    "name", ["trace", "grade", "task", "seeds", "calibration", "scenario", "sweep"]
+)
 def test_large_files_and_decompression_bombs_are_refused(name: str, tmp_path: Path) -> None:
     sparse, bomb = tmp_path / "sparse.jsonl", tmp_path / "bomb.jsonl.gz"
     with sparse.open("wb") as file:
@@ -263,6 +267,16 @@ def test_a_scenario_may_not_run_forever(monkeypatch: pytest.MonkeyPatch, tmp_pat
         READERS["scenario"](path)
 
 
+def test_a_scenario_may_not_use_up_the_memory(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    path = tmp_path / "long.scenario"
+    path.write_text(_LONG_SCENARIO, encoding="utf-8")
+    monkeypatch.setattr(untrusted, "REPLAY_MEMORY", -(2**60))
+    with pytest.raises(ValueError, match="MB, too much"):
+        READERS["scenario"](path)
+
+
 def test_a_scenario_cannot_print_terminal_control_codes(tmp_path: Path) -> None:
     path = tmp_path / ("odd\u202e.scenario" if system.WINDOWS else "odd\x1b[8m.scenario")
     path.write_bytes(b"# a \x1b[8m comment\r\ncluster raft nodes=3\r\n")
@@ -396,6 +410,62 @@ def test_a_result_has_only_numeric_measures_with_plain_names(tmp_path: Path) -> 
     parquet.write_table(table.append_column("\x1b[2J", [[1.0]]), path)
     with pytest.raises(ValueError, match="a column"):
         Sweep.read_parquet(path)
+
+
+@pytest.mark.parametrize(
+    ("rows", "column", "make", "said"),
+    [
+        (2, "trial", lambda k: 0 * k, "repeated"),
+        (2, "point", lambda k: k - 1, "out of order"),
+        (100_000, "trial", lambda k: 2 * k, "gaps"),
+        (1, "leader", lambda k: ["1" * 30_000_000], "unpacked bytes"),
+    ],
+    ids=["repeated trial", "negative point", "gaps", "long label"],
+)
+def test_a_small_result_that_would_unpack_to_a_huge_one_is_refused(
+    rows: int, column: str, make: Any, said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    import pyarrow as pa
+    from pyarrow import parquet
+
+    monkeypatch.setattr(untrusted, "MAX_BYTES", 1_000_000)
+    path = tmp_path / "result.parquet"
+    el.sweep(el.Raft(3), trials=1).to_parquet(path)
+    names = ("point", "trial", "measured", "censored", "violated")
+    columns = {**dict.fromkeys(names, np.zeros(rows, int)), column: make(np.arange(rows))}
+    table = pa.table(columns, metadata=parquet.read_schema(path).metadata)
+    parquet.write_table(table, path, compression="zstd", use_dictionary=False)
+    with pytest.raises(ValueError, match=said):
+        Sweep.read_parquet(path)
+
+
+@pytest.mark.parametrize("read", READERS.values(), ids=READERS)
+def test_no_reader_runs_a_pickle_or_a_script(
+    read: Callable[[Path], object], tmp_path: Path
+) -> None:
+    code = f"__import__('os').mkdir({(tmp_path / 'ran').as_posix()!r})"
+    for name, text in (("a.py", code), ("a.pickle", f"cbuiltins\neval\n(V{code}\ntR.")):
+        (tmp_path / name).write_bytes(text.encode())
+        with contextlib.suppress(ValueError):
+            read(tmp_path / name)
+    assert not (tmp_path / "ran").exists()
+
+
+def test_a_library_that_a_file_names_is_not_loaded(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_core, "load_protocol", pytest.fail)
+    library = Path(_core.__file__).as_posix()
+    header = _header(el.Cluster(el.Raft(3), seed=1), 0)
+    header["protocol"].update(name="mine", library=library)
+    for name, data, said in (
+        ("cluster", _with_checksum(header, ""), "load_protocol"),
+        ("sweep", f'protocol = "{library}"'.encode(), "protocol"),
+        ("scenario", f"cluster {library} nodes=3".encode(), "protocol"),
+    ):
+        (tmp_path / name).write_bytes(data)
+        with pytest.raises(ValueError, match=said):
+            READERS[name](tmp_path / name)
 
 
 @pytest.mark.parametrize("text", ["[" * 99, "]" * 99, '"' + "[" * 99, "\\", "{\\" * 99 + '"'])
