@@ -370,6 +370,16 @@ setup_zookeeper() {
     "${install[@]}" || "${install[@]}"  # a download may fail once
 }
 
+# Celery needs a broker. Debian's redis-server is only unpacked, because installing it would start a
+# service. It is a link to a program of redis-tools, whose libraries must be installed.
+setup_daemons() {
+    install_group daemons
+    ! command -v redis-server >/dev/null || return 0
+    apt_install redis-tools
+    { unpack_debian redis-tools && unpack_debian redis-server; } ||
+        fail "redis-server is needed on the PATH"
+}
+
 setup_servers() {
     setup_etcd
     setup_go

@@ -195,6 +195,7 @@ group_servers() {
         run_pytest -n $((jobs + 1)) tests/servers/test_client.py
         return
     fi
+    setup_daemons
     run_pytest -n $((jobs + 1)) tests/servers
     run_pytest -n 0 tests/client_faults  # both systems at once would overload two cores
 }
