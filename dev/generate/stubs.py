@@ -161,6 +161,7 @@ def protocols_stub(module: ModuleType) -> str:
         "def own_policy(protocol: Any) -> TimeoutPolicy | None: ...",
         "def with_named_policy(options: Mapping[str, Any]) -> dict[str, Any]: ...",
         "def class_named(name: str) -> type[Protocol] | None: ...",
+        "def candidate_word(protocol: object) -> str: ...",
         "def epoch_word(protocol: object) -> str: ...",
         "def make_protocol(",
         "    name: str, nodes: NodesArgument, options: dict[str, Any] | None = None",

@@ -291,6 +291,7 @@ class Run:
         ran = [epoch for i, _, epoch in self.candidacies if i < stop]
         led = [epoch for i, _, epoch, _ in self.leaderships if i < stop]
         epochs = set(ran) - {0} if self.rules.has_epochs else set()
+        split = epochs - set(led) if self.rules.votes_can_split else set()
         return {
             "leaderships": len(led),
             "leader_changes": sum(i < stop for i in self.leader_changes()),
@@ -298,7 +299,7 @@ class Run:
             "candidacies": len(ran),
             "epochs_with_candidates": len(epochs),
             "epochs_won": len(epochs & set(led)),
-            "split_votes": sum(epoch < max(epochs) for epoch in epochs - set(led)),
+            "split_votes": sum(epoch < max(epochs) for epoch in split),
         }
 
     def messages(self) -> dict[str, Any]:

@@ -45,6 +45,7 @@ class Rules:
         self.machines = list(protocol.labels if isinstance(given, int) else given)
         self.services = set(cluster.labels) - set(self.machines)
         self.has_log = protocol.name in WITH_LOG
+        self.votes_can_split = protocol.about["votes_can_split"]
         self.has_epochs = protocol.about["epochs"] or protocol.about["loose_epochs"]
         self.quorums = [rule for name, rule in options.items() if name in QUORUM_OPTIONS]
         if options.get("minimum_nodes", 1) > 1:

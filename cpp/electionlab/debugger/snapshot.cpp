@@ -198,6 +198,7 @@ Value::Dict about(const Cluster& cluster) {
             {"summary", protocol.about.summary},
             {"usual_leader", enum_name(cluster.facts().usual_leader)},
             {"epoch_word", protocol.about.epoch_word},
+            {"candidate_word", protocol.about.candidate_word},
             {"members", cluster.members()},
             {"actors", cluster.actors()},
             {"kinds", std::move(kinds)},

@@ -66,7 +66,8 @@ struct Measures {
     std::int64_t epochs_with_candidates = 0;  ///< the number of epochs that had a candidate
     std::int64_t epochs_won = 0;  ///< the number of epochs that had both a candidate and a leader
     /// The number of failed elections. An epoch counts as failed if it had a candidate but no
-    /// leader, and some node then ran for election in a later epoch.
+    /// leader, and some node then ran for election in a later epoch. It stays 0 unless the protocol
+    /// declares `About::votes_can_split`.
     std::int64_t split_votes = 0;
 };
 

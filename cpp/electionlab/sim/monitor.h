@@ -45,6 +45,7 @@ class Monitor {
     struct Checks {
         bool one_leader_per_epoch = false;
         bool one_leader_at_a_time = false;
+        bool split_votes = true;  ///< whether an epoch without a winner counts as a split vote
     };
 
     /// `quorums` must outlive the monitor and its copies. If it is null, every majority of the

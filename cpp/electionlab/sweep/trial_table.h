@@ -68,7 +68,7 @@ struct TrialTable {
     TrialColumn<std::int64_t> candidacies;  ///< how many times a member ran for election
     /// The number of epochs in which an election was held. It is 0 for a protocol without epochs.
     TrialColumn<std::int64_t> epochs_with_candidates;
-    TrialColumn<std::int64_t> split_votes;  ///< the number of epochs whose election had no winner
+    TrialColumn<std::int64_t> split_votes;  ///< see `Measures::split_votes`
     TrialColumn<std::int64_t> leaderships;  ///< the number of times that a member became leader
     /// the number of times that leadership moved to a different node
     TrialColumn<std::int64_t> leader_changes;

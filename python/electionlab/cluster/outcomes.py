@@ -19,6 +19,7 @@ from electionlab._util.validation import Named, meant, no_such, warn_direct_call
 from electionlab.cluster.no_effect import not_started
 from electionlab.model.node_state import EPOCH_WORDS, state_fields
 from electionlab.protocols import catalog
+from electionlab.protocols.catalog import candidate_word
 
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
@@ -308,6 +309,8 @@ def _node_rows(cluster: Cluster, nodes: list[Node]) -> list[dict[str, str]]:
     rows = []
     for node in nodes:
         role = "not started" if node.role == "down" and node.node in waiting else node.role
+        if role == "candidate":
+            role = candidate_word(cluster.protocol)
         if node.kind != "member":
             role = node.kind if role == "service" else f"{node.kind}, {role}"
         row = {"node": str(node.node), "role": role, "leader": _cell(node.leader)}

@@ -190,7 +190,9 @@ def _node_text_lines(
     is_shown = not node.epoch.isdigit() and any(v["text"] == node.epoch for v in node.values)
     lines = [f"{word} {node.epoch}"] if node.epoch and not is_shown else []
     lines += [style.plain(v["line"], longest=24) for v in node.values]
-    if node.role != "follower":
+    if node.role == "candidate":
+        lines.insert(0, scene.candidate_word)
+    elif node.role != "follower":
         lines.insert(0, "crashed" if node.role == "down" and node.epoch else node.role)
     if node.leader and node.role != "leader":
         lines.append(f"follows {names[node.leader - 1]}")

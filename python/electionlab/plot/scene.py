@@ -17,7 +17,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import Diagnosis, Node
 from electionlab.plot import lanes, logs, titles, values
 from electionlab.plot.node_map import NodeMap
-from electionlab.protocols.catalog import epoch_word
+from electionlab.protocols.catalog import candidate_word, epoch_word
 from electionlab.traces import timeline
 from electionlab.traces.timeline import CutLinks, Flight
 from electionlab.traces.trace import MessageLabel, Trace
@@ -63,6 +63,7 @@ class Scene:
         node_map: Where the nodes and links are.
         services: The name of each service.
         epoch_word: The protocol's word for an epoch.
+        candidate_word: Its word for a candidate.
         caption: A line that says which run and moment this is.
         nodes: The members, followed by the services.
         messages: The messages in flight.
@@ -73,6 +74,7 @@ class Scene:
     node_map: NodeMap
     services: Sequence[str]
     epoch_word: str
+    candidate_word: str
     caption: str
     nodes: Sequence[NodeState]
     messages: Sequence[MessageState]
@@ -101,6 +103,7 @@ def scene_of(cluster: Cluster) -> Scene:
         NodeMap.of(protocol.topology, labels, members),
         [label if isinstance(label, str) else nodes[label].kind for label in labels[members:]],
         epoch_word(protocol),
+        candidate_word(protocol),
         f"{protocol.name}, {count}{quorum}, seed {cluster.seed}, at {cluster.now:.3f} ms",
         [_node_state(cluster, node, ids) for node in nodes.values()],
         messages,
@@ -119,7 +122,7 @@ def scenes_of(
     """
     node_map = NodeMap.of(trace.topology, trace.labels, trace.nodes)
     services = timeline.actor_names(trace)[trace.nodes :]
-    word, caption = trace.epoch_word, lanes.describe(trace)
+    words, caption = (trace.epoch_word, trace._candidate_word), lanes.describe(trace)
     kinds, roles, c = trace.message_kinds, trace._roles, trace._columns
     cuts, said = timeline.cut_spans(trace), timeline.message_labels(trace, flights)
     samples = values.samples_of(lanes.make_lanes(trace, times_ms[0], times_ms[-1], None))
@@ -154,7 +157,7 @@ def scenes_of(
         moment = f"{caption}, at {now:.1f} ms"
         if step := trace._step_at(now):
             moment += f", event {step}"
-        yield Scene(node_map, services, word, moment, tuple(nodes), messages, cut, next(diagnoses))
+        yield Scene(node_map, services, *words, moment, tuple(nodes), messages, cut, next(diagnoses))
 
 
 def _quorum_text(cluster: Cluster, nodes: Sequence[Node]) -> str:

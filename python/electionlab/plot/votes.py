@@ -60,7 +60,7 @@ def plot_votes(
     - *abandoned*: its candidates gave up for another reason, such as finding a leader.
     - *still open*: the run ends before the election does.
 
-    The measure ``split_votes`` is wider than *split*, because it counts a term or ballot without a
+    The measure ``split_votes`` is wider than *split*, because it counts a term of Raft without a
     winner whatever the reason.
 
     A long run shows its first and last elections and prefers those with a winner or with

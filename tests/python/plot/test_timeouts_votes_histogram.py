@@ -315,6 +315,18 @@ def test_every_trial_is_in_a_bar_or_is_counted(xscale: Any) -> None:
     assert beyond == 0 if xscale == "log" else f" {beyond} more" in texts(ax, "summary-0")[0]
 
 
+@pytest.mark.parametrize(
+    "protocol", [el.MultiPaxos(5, failure_timeout_ms=(150, 155)), el.Viewstamped(5), el.Zab(5)]
+)
+def test_a_failed_ballot_view_or_round_is_no_split_vote(protocol: Any) -> None:
+    lossy = el.Network(loss_probability=0.3, transport="udp")
+    cold = el.experiments.schedule([], until="horizon", horizon_ms=5000)
+    result = el.sweep(protocol, network=lossy, experiment=cold, trials=30, seed=1)
+    assert result.column("epochs_with_candidates").max() > 1
+    assert not result.column("split_votes").any()
+    assert result.plot_histogram("no_leader_ms", ax=axes()).get_legend() is None
+
+
 def test_unfinished_trials_do_not_suggest_a_split_brain() -> None:
     crash = el.experiments.leader_crash(horizon_ms=100)
     result = el.sweep(el.Raft(3), experiment=crash, trials=5, seed=1)
@@ -322,6 +334,15 @@ def test_unfinished_trials_do_not_suggest_a_split_brain() -> None:
 
 
 # --- windows and titles ---------------------------------------------------------------------------
+
+
+def test_pictures_and_tables_use_the_protocols_word_for_a_candidate() -> None:
+    cluster = el.Cluster(el.Paxos(3, proposers=[1], propose_after_ms=0), network=TEN_MS, seed=1)
+    cluster.run(until=15)
+    pictures = cluster.plot(ax=axes()), cluster.trace.plot(ax=axes())
+    for said in (str(cluster.nodes), *(str([t.get_text() for t in ax.texts]) for ax in pictures)):
+        assert el.Paxos.about["candidate_word"] in said
+        assert cluster.node(1).role not in said
 
 
 def test_a_run_that_does_not_fit_is_refused() -> None:

@@ -261,14 +261,15 @@ def test_a_run_settles_if_a_leader_is_cut_off_and_nobody_can_replace_it(
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_a_ballot_that_chooses_a_value_is_no_split_vote(seed: int) -> None:
+def test_a_ballot_that_chooses_a_value_is_won_and_no_ballot_is_split(seed: int) -> None:
     cluster = el.Cluster(el.Paxos(3, values=[7, 8, 9]), seed=seed)
     cluster.run_until_settled()
     tried = {(b.round, b.node) for b in cluster.trace.messages("Prepare")["ballot"]}
     chosen = (node.chosen["ballot"] for node in cluster.nodes.values())
     won = {(b.round, b.node) for b in chosen}
     assert cluster.metrics["epochs_won"] == len(won)
-    assert cluster.metrics["split_votes"] == len(tried - won - {max(tried)})
+    assert cluster.metrics["epochs_with_candidates"] == len(tried)
+    assert cluster.metrics["split_votes"] == 0
 
 
 def test_a_run_waits_for_followers_whose_timeouts_exceed_the_time_scale() -> None:

@@ -81,6 +81,7 @@ About Paxos::about() {
         .fails_over = false,
         .max_nodes = max_ballot_nodes,
         .epoch_word = "ballot",
+        .candidate_word = "proposer",
         .ballot_base = Ballot{.round = 1}.epoch(),
         .family = "paxos",
         .summary =

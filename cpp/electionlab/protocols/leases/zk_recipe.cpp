@@ -97,6 +97,7 @@ About ZkRecipe::about() {
                 "its session has expired",
             .epochs = true,
             .max_nodes = 1000,
+            .candidate_word = "checking",
             .reply_timer = "silence",
             .uses_tcp = true,
             .workload = true,

@@ -204,6 +204,7 @@ About Raft<MaxNodes>::about() {
         .clock = "monotonic",
         .epochs = true,
         .majority = true,
+        .votes_can_split = true,
         .epoch_word = "term",
         .reply_timer = "election",
         .workload = true,

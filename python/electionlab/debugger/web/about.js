@@ -63,6 +63,11 @@ export class About {
         });
     }
 
+    // A role in the protocol's own word, such as "proposer" for a candidate of Paxos.
+    roleName(role) {
+        return role === "candidate" ? this.candidate_word ?? role : role;
+    }
+
     // Whether a timer, such as "suspect about 2", is a timeout. _util/timeouts.py declares that.
     isTimeout(timer) {
         return this.timeouts?.includes(timer.split(" ")[0]) ?? true;

@@ -82,7 +82,7 @@ export class Inspector extends Pane {
         clear(this.fields, make("table", { class: "el-records" },
             row("th", "node", "role", about.epoch_word, "follows", "values"),
             ...Object.entries(snapshot.nodes).map(([n, node]) => row("td", about.shortName(n, 23),
-                roleOf(snapshot, n), epochOf(node),
+                about.roleName(roleOf(snapshot, n)), epochOf(node),
                 node.leader ? about.shortName(node.leader, 23) : "nobody", valuesOf(node)))));
     }
 
@@ -95,7 +95,7 @@ export class Inspector extends Pane {
         const then = before ? this.flat(before.nodes[n]) : new Map();
         const changed = (path) => before && words(now.get(path)) !== words(then.get(path));
         this.title.textContent = this.page.nodeName(n) +
-            (node.role === "service" ? "" : `: ${node.role}`);
+            (node.role === "service" ? "" : `: ${this.about.roleName(node.role)}`);
         const value = (path, item) => {
             if (path.startsWith("timers.")) {
                 const left = timeLeft(item, snapshot.now);

@@ -168,7 +168,7 @@ export class SimpleRing {
             lines.push(["", votesText, "el-label"]);
             if (tally.yes < tally.needed) lines.push(["needs", String(tally.needed)]);
         } else if (status && !(role === "candidate" && values.length)) {
-            lines.push(["", status, "el-label"]);
+            lines.push(["", this.view.about.roleName(status), "el-label"]);
         }
         if (tally && role === "leader") {
             if (!tally.isHeard) lines.push(["", votesText]);
@@ -192,7 +192,7 @@ export class SimpleRing {
         const epoch = box || role === "down" || !this.layout.hasWords ? ""
             : epochShown(node, about);
         const said = [box ? about.kinds[n - 1] : `Node ${about.name(n)}`, epoch,
-            box ? STATUS[role] : lines[0]?.[2] === "el-label" ? "" : role,
+            box ? STATUS[role] : lines[0]?.[2] === "el-label" ? "" : about.roleName(role),
             ...lines.map(([name, text]) => `${name} ${text}`.trim())];
         put(parts.g, { class: `el-node el-is-${role}${tally ? "" : " el-plain"}`,
             "data-membership": membership,

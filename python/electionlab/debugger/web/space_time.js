@@ -165,7 +165,7 @@ export class Diagram extends Pane {
                 // Each bar says as much as fits into it, so the diagram needs no key.
                 const matters = epoch !== "0" && (kind !== "service" || role === "leader");
                 const number = matters ? `${word} ${epoch}` : "";
-                const name = role === "follower" ? "" : role;
+                const name = role === "follower" ? "" : this.about.roleName(role);
                 const text = [[name, number].filter(Boolean).join(", "), name || number,
                     number && epoch].find((said) => 6.8 * large * said.length + 10 < wide);
                 if (!text) continue;

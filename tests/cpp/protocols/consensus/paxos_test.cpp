@@ -338,7 +338,7 @@ TEST_CASE("paxos: with equal delays and no back-off, duelling proposers never fi
     CHECK(s->monitor().acting_leaders() == 0);
     CHECK(s.measures().epochs_with_candidates > 5000);
     CHECK(s.measures().epochs_won == 0);
-    CHECK(s.measures().split_votes == s.measures().epochs_with_candidates - 1);
+    CHECK(s.measures().split_votes == 0);
     CHECK(s.delivered("Accepted") == 0);
     const Value kept = s.field(1, "disk.history");
     CHECK(kept.get_if<List>()->size() <= Paxos::max_remembered);
