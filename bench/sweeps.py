@@ -74,8 +74,8 @@ CONSTANT, WRITES = model(0.0), model(WRITE_MS)
 
 
 def engine(latencies: fig16.Model, trials: int, seed: int = 1, threads: int = 1) -> Times:
-    """The downtimes that the engine simulates."""
-    return fig16.run(trials, seed, CURVE, threads, model=latencies).downtime_ms[CURVE]
+    """The failover times that the engine simulates."""
+    return fig16.run(trials, seed, CURVE, threads, model=latencies).failover_ms[CURVE]
 
 
 # --- the peers ------------------------------------------------------------------------------------
@@ -189,7 +189,7 @@ def distance(a: Times, b: Times) -> tuple[float, float]:
 
 
 def times_of(peer: Peer, command: Command, trials: int, folder: Path, write_ms: float = 0) -> Times:
-    """The downtimes that a peer simulates."""
+    """The failover times that a peer simulates."""
     file = folder / "times"
     arguments = [str(trials), *peer.arguments]
     if peer.seed_at == 3:

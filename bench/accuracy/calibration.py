@@ -3,7 +3,7 @@
     python bench/accuracy/calibration.py [NAME...]
 
 Without names, it draws all of them. The figures of elections need etcd and ZooKeeper. The figures
-of downtimes compare the measurements in bench/accuracy/data with the simulation.
+of failover times compare the measurements in bench/accuracy/data with the simulation.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ def mistakes() -> None:
         save(roles_in(provoke(recipe)), f"client_{name}", title)
 
 
-def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
+def failover_times(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
     figure, axes = plt.subplots(len(rows), 1, figsize=(8.0, 3.0 * len(rows)), squeeze=False)
     for ax, (measured, title) in zip(axes[:, 0], rows, strict=True):
         draw(calibrate(MEASURED / f"{measured}.json"), ax=ax)
@@ -120,21 +120,21 @@ def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
     small_png.write_figure(figure, IMAGES / f"{name}.png", dpi=100)
 
 
-def etcd_downtimes() -> None:
+def etcd_failover_times() -> None:
     rows = [
         ("etcd_3_pre_vote", "etcd, 3 members, heartbeat 30 ms, election 150 ms, PreVote"),
         ("etcd_3", "the same without PreVote"),
         ("etcd_5", "etcd, 5 members, heartbeat 100 ms, election 1000 ms, PreVote"),
     ]
-    downtimes("calibration_etcd", rows, plot_calibration)
+    failover_times("calibration_etcd", rows, plot_calibration)
 
 
-def zookeeper_downtimes() -> None:
+def zookeeper_failover_times() -> None:
     rows = [
         ("zookeeper_crash", "ZooKeeper, 3 members, tick 200 ms: leader killed, its sockets close"),
         ("zookeeper_pause", "the same, leader silent for more than syncLimit = 5 ticks"),
     ]
-    downtimes("calibration_zab", rows, plot_calibration)
+    failover_times("calibration_zab", rows, plot_calibration)
 
 
 def renewals() -> None:
@@ -144,7 +144,7 @@ def renewals() -> None:
         ("zk_session_200", "ZooKeeper, tick 200 ms; formula: session timeout 2 s + U(0, tick)"),
         ("zk_session_500", "ZooKeeper, tick 500 ms; formula: session timeout 2 s + U(0, tick)"),
     ]
-    downtimes("calibration_renewals", rows, plot_formula)
+    failover_times("calibration_renewals", rows, plot_formula)
 
 
 ALL: dict[str, Callable[[], None]] = {
@@ -152,8 +152,8 @@ ALL: dict[str, Callable[[], None]] = {
     for f in (
         servers,
         mistakes,
-        etcd_downtimes,
-        zookeeper_downtimes,
+        etcd_failover_times,
+        zookeeper_failover_times,
         renewals,
     )
 }

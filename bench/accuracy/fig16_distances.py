@@ -33,12 +33,12 @@ WITHOUT = {
 }
 
 
-def downtimes(model: fig16.Model, curve: str, trials: int) -> npt.NDArray[np.float64]:
-    """The downtimes of one curve in ms, and infinity for a trial that was abandoned."""
+def failover_times(model: fig16.Model, curve: str, trials: int) -> npt.NDArray[np.float64]:
+    """The failover times of one curve in ms, and infinity for a trial that was abandoned."""
     # Only 150-150 has published times above 10 s, so a longer horizon changes no other distance.
     horizon_ms = fig16.HORIZON_MS if curve == "150-150" else 10_000.0
     result = fig16.run(trials, 1, [curve], progress=False, model=model, horizon_ms=horizon_ms)
-    times = result.downtime_ms[curve]
+    times = result.failover_ms[curve]
     return np.where(np.isnan(times), np.inf, times)
 
 
@@ -52,10 +52,10 @@ def models(full: pd.DataFrame | None) -> pd.DataFrame:
     rows = {}
     for curve, published in fig16.published().items():
         slow = curve == "150-150"
-        times = downtimes(fig16.FITTED, curve, 10_000 if slow else 100_000)
+        times = failover_times(fig16.FITTED, curve, 10_000 if slow else 100_000)
         row = rows[curve] = {"limit": published.ks_limit, "fitted": distance(times, curve)}
         for model in (fig16.CONSTANT, fig16.CONSTANT_WHOLE_MS, PLAIN):
-            row[model.name] = distance(downtimes(model, curve, 50 if slow else 20_000), curve)
+            row[model.name] = distance(failover_times(model, curve, 50 if slow else 20_000), curve)
         row |= {"shortest_ms": times.min(), "abandoned": np.isinf(times).mean()}
         if full is not None:
             theirs = full.ms[full.curve == curve]
@@ -72,7 +72,7 @@ def parts() -> pd.DataFrame:
     rows = {}
     for part, changes in WITHOUT.items():
         model = dataclasses.replace(fig16.FITTED, **changes)
-        rows[part] = {c: distance(downtimes(model, c, n), c) for c, n in trials.items()}
+        rows[part] = {c: distance(failover_times(model, c, n), c) for c, n in trials.items()}
     return pd.DataFrame(rows).T
 
 

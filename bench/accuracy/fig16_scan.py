@@ -40,7 +40,7 @@ def scan_constant(
         result = fig16.run(trials, seed, fig16.TOP[1:], threads, model=point, horizon_ms=60_000.0)
         far = {
             curve: fig16.ks_distance(times, known[curve].quantiles_ms)
-            for curve, times in result.downtime_ms.items()
+            for curve, times in result.failover_ms.items()
         }
         lines.append(
             {

@@ -97,7 +97,7 @@ def _reference_trial(rule: str, low: int, high: int, refuse: bool, rng: random.R
 
 
 def reference(rule: str, low: int, high: int, *, refuse: bool, trials: int = 2000) -> list[float]:
-    """The downtimes in ms of Raft Refloated's experiment, simulated without the engine.
+    """The failover times in ms of Raft Refloated's experiment, simulated without the engine.
 
     With `refuse`, a candidate that steps down for a vote request of a newer term refuses that
     request, as in the authors' simulator. Without it, the node may vote, as in the Raft paper.
@@ -108,12 +108,12 @@ def reference(rule: str, low: int, high: int, *, refuse: bool, trials: int = 200
 
 def distances(folder: Path) -> pd.DataFrame:
     """The KS distances between the lab, the reference model and the authors' trials."""
-    downtimes, rows = run_script("class Refloated")["downtimes"], {}
+    failover_times, rows = run_script("class Refloated")["failover_times"], {}
     for low, high in RANGES:
         for rule in RULES:
             # Their times are rounded down to whole milliseconds.
             theirs = np.loadtxt(folder / rule / f"{low}-{high}results.log", delimiter=",")[:, 0]
-            lab = downtimes(rule, low, high)
+            lab = failover_times(rule, low, high)
             votes, refuses = (reference(rule, low, high, refuse=r) for r in (False, True))
             rows[f"{low}-{high}", rule] = {
                 "lab, theirs": ks_2samp(np.floor(lab), theirs).statistic,

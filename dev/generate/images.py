@@ -138,7 +138,7 @@ def reproductions() -> None:
 def compare() -> None:
     result = el.compare()
     keep("compare", plot.plot_guarantees(result))
-    keep("compare_downtime", plot.plot_downtimes(result))
+    keep("compare_failover_time", plot.plot_failover_times(result))
     keep("compare_cost", plot.plot_costs(result))
 
 

@@ -1,4 +1,4 @@
-"""Compares the downtimes recorded in bench/accuracy/data with the current simulation."""
+"""Compares the failover times recorded in bench/accuracy/data with the current simulation."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_calibration_is_plotted_from_python_and_from_the_command(tmp_path: Path)
     mpl.use("Agg")
     result = compared("etcd_lease")
     axes = plot_calibration(result)
-    assert axes.get_xlabel() == "downtime (ms)"
+    assert axes.get_xlabel() == "failover time to election (ms)"
     assert "granted TTL + U(0, 500 ms)" in plot_formula(result).texts[-1].get_text()
     with pytest.raises(ValueError, match="has no rule"):
         plot_formula(calibrate(MEASURED / "etcd_3.json", trials=2))

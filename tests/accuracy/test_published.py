@@ -125,5 +125,5 @@ def test_three_curves_of_figure_16_are_slower_than_the_full_published_ones(
     curve: str, after_ms: float, published_share: float, distance: float
 ) -> None:
     """The shares are from raw/usableFormat.csv of github.com/heidihoward/ocaml-raft-data."""
-    times = fig16.run(40_000, curves=[curve], horizon_ms=500.0).downtime_ms[curve]
+    times = fig16.run(40_000, curves=[curve], horizon_ms=500.0).failover_ms[curve]
     assert published_share - (times <= after_ms).mean() == pytest.approx(distance, abs=0.01)

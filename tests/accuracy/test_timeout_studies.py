@@ -89,8 +89,8 @@ def test_dynatune_detects_sooner_but_recovers_sooner_only_without_its_fall_back(
     assert table.detection_ms["Dynatune"] == pytest.approx(50 - 75 / 2 + 120, abs=4)
     assert table.detection_change["Dynatune"] < -0.8
     assert table.split["Dynatune"] > 0.5
-    assert table.downtime_change["Dynatune"] > 0
-    assert -0.45 < table.downtime_change["no fall-back"] < -0.45 / 2
+    assert table.failover_change["Dynatune"] > 0
+    assert -0.45 < table.failover_change["no fall-back"] < -0.45 / 2
 
 
 def test_the_tick_length_decides_the_split_votes_unless_ticks_are_aligned() -> None:

@@ -19,7 +19,7 @@ PHONE = {"width": 390, "height": 844}
 #: What a figure says at both ends of its control.
 ENDS = {
     "same_timeout": ("Nobody leads. Six elections", "Nobody leads. Two elections"),
-    "head_start": ("Nobody leads", "Node 3 leads. It took one election, .* downtime was 140"),
+    "head_start": ("Nobody leads", "Node 3 leads. It took one election, .* failover time was 140"),
     "draws": ("Node 2 leads", "Node 3 leads"),
     "width": ("median (over )?[0-9.]+.s,", "median 231.ms"),
     "delay": ("median 143.ms", "median 989.ms"),
@@ -100,10 +100,10 @@ def test_a_bar_and_the_links_open_the_playground(browser: Any, tmp_path: Path) -
         move(figure, 1)
         expect(figure).to_contain_text("median 150")
         bar = figure.locator("[aria-busy=false] .el-bin[data-count='1']").last
-        downtime = str(bar.get_attribute("aria-label")).partition(": ")[2]
+        time = str(bar.get_attribute("aria-label")).partition(": ")[2]
         with watched.context.expect_page() as opened:
             bar.press("Enter")
-        expect(opened.value.locator("h2")).to_contain_text(f"a downtime of {downtime}")
+        expect(opened.value.locator("h2")).to_contain_text(f"a failover time of {time}")
         opened.value.close()
 
         for path in sorted(ROOT.glob("docs/teaching/articles/*.md")):

@@ -67,7 +67,7 @@ def pause(page: Any) -> None:
     page.get_by_label("Pause", exact=True).click()
 
 
-def test_a_narrow_timeout_range_explodes_the_downtime_and_a_link_restores_one_such_run(
+def test_a_narrow_timeout_range_explodes_the_failover_time_and_a_link_restores_one_such_run(
     browser: Any, playground: str, tmp_path: Path
 ) -> None:
     with Watched(browser, permissions=["clipboard-read", "clipboard-write"], **LAPTOP) as watched:

@@ -28,8 +28,8 @@ def leaders(cluster: el.Cluster) -> dict[Any, int]:
     return {label: node.epoch for label, node in cluster.nodes.items() if node.role == "leader"}
 
 
-def downtime(figure: str, value: tuple[int, int]) -> tuple[float, float]:
-    """The median downtime in ms, and the share of the crashes after which a vote splits."""
+def failovers(figure: str, value: tuple[int, int]) -> tuple[float, float]:
+    """The median failover time in ms, and the share of the crashes after which a vote splits."""
     sweep = el.sweep(
         **FIGURES[figure].make(value).cluster(), seed=articles.SEED, common_random_numbers=True
     )
@@ -70,7 +70,7 @@ def test_random_timeouts_usually_win_the_first_election_and_recover_from_a_split
 
 def test_a_narrow_range_costs_much_and_a_wide_one_little() -> None:
     (narrow, splits), (good, _), (wide, _) = (
-        downtime("width", (150, ms)) for ms in (155, 200, 600)
+        failovers("width", (150, ms)) for ms in (155, 200, 600)
     )
     assert narrow > 1000
     assert splits > 0.5
@@ -78,11 +78,11 @@ def test_a_narrow_range_costs_much_and_a_wide_one_little() -> None:
 
 
 def test_longer_delays_bring_the_split_votes_back() -> None:
-    assert downtime("delay", (5, 10))[1] < 0.25
-    assert downtime("delay", (30, 60))[1] > 0.5
+    assert failovers("delay", (5, 10))[1] < 0.25
+    assert failovers("delay", (30, 60))[1] > 0.5
 
 
-def test_with_a_good_range_most_of_the_downtime_is_the_wait_for_the_first_timeout() -> None:
+def test_with_a_good_range_most_of_the_failover_time_is_the_wait_for_the_first_timeout() -> None:
     sweep = el.sweep(
         **FIGURES["width"].make((150, 200)).cluster(),
         seed=articles.SEED,

@@ -61,7 +61,7 @@ def test_a_killed_paused_or_isolated_leader_is_replaced(pre_vote: bool, tmp_path
 
     trace = cluster.trace
     assert_one_leader_per_epoch(trace)
-    assert len(trace.downtimes_ms) >= 4
+    assert len(trace.failover_times_ms) >= 4
     assert trace.system["server"].startswith("etcd 3.")
     actions = [row["action"] for row in rows(trace, kind="action")]
     assert actions == ["crash", "restart"] * 3 + ["pause", "resume", "partition", "heal"]

@@ -28,8 +28,8 @@ def test_a_crash_is_detected_without_waiting_for_the_sync_limit() -> None:
     assert not any(map(is_running, pids))
     trace = ensemble.trace
     assert_one_leader_per_epoch(trace)
-    assert trace.downtimes_ms
-    assert min(trace.downtimes_ms) > 0
+    assert trace.failover_times_ms
+    assert min(trace.failover_times_ms) > 0
     assert trace.system["server"].startswith("ZooKeeper 3.")
 
 
@@ -44,7 +44,7 @@ def test_a_pause_is_detected_when_the_sync_limit_expires() -> None:
         ensemble.resume(leader.node)
         wait_until(lambda: role_of(ensemble, leader.node) == "follower", "the old leader follows")
     assert_one_leader_per_epoch(ensemble.trace)
-    assert ensemble.trace.downtimes_ms
+    assert ensemble.trace.failover_times_ms
 
 
 def test_an_isolated_leader_is_replaced() -> None:

@@ -74,7 +74,7 @@ def main(
 
     Starts the servers on loopback in a temporary folder, kills the leader repeatedly, and stops the
     servers at the end. KS is the Kolmogorov-Smirnov distance between the real and simulated
-    downtimes. If the distributions are the same, it is below 1.36 / sqrt(n) in 95% of cases.
+    failover times. If the distributions are the same, it is below 1.36 / sqrt(n) in 95% of cases.
 
     \b
     Examples:

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 def plot_calibration(
     result: Calibration, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Draws the distributions of the real, simulated and naively estimated downtimes.
+    """Draws the distributions of the real, simulated and naively estimated failover times.
 
-    The legend gives each model's Kolmogorov-Smirnov distance from the real downtimes.
+    The legend gives each model's Kolmogorov-Smirnov distance from the real failover times.
 
     Args:
         result: What was measured and simulated.
@@ -30,7 +30,7 @@ def plot_calibration(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes, which show the share of runs (y) with at most a given downtime in ms (x).
+        The axes, which show the share of runs (y) with at most a given failover time in ms (x).
     """
     models = (result.simulated_ms, result.naive_ms)
     curves = {
@@ -38,7 +38,7 @@ def plot_calibration(
         f"simulated: KS {result.distance:.3f}": result.simulated_ms,
         f"naive: KS {result.naive_distance:.3f}": result.naive_ms,
     }
-    ax = plot_ecdf(curves, ax=ax, quantity="downtime", xscale="linear")
+    ax = plot_ecdf(curves, ax=ax, quantity="failover time to election", xscale="linear")
     longest = max(float(result.real_ms.max()), *(float(np.quantile(v, 0.995)) for v in models))
     ax.set_xlim(0, 1.05 * longest)
     fault = {"crash": "killed", "pause": "paused"}[result.measured.fault]
@@ -47,7 +47,7 @@ def plot_calibration(
     )
     style.write_title(
         ax,
-        f"Median downtime: {real} ms measured, {simulated} ms simulated",
+        f"Median failover time: {real} ms measured, {simulated} ms simulated",
         f"{result.name}, leader {fault}; {_describe_limit(result)}",
     )
     return ax

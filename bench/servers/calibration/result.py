@@ -60,7 +60,7 @@ class Measured:
         except (KeyError, TypeError, ValueError, OverflowError) as error:
             raise ValueError(f"{shown(path)}: not a calibration: {shown(repr(error))}") from None
         if any(a.ndim != 1 or not np.isfinite(a).all() for a in arrays) or len(arrays[0]) < 2:
-            raise ValueError(f"{path}: not a calibration: downtimes must be two numbers or more")
+            raise ValueError(f"{path}: not a calibration: failover times must be two numbers or more")
         return Measured(name, fault, system, arrays[0], tuple(map(int, arrays[1])), arrays[2])
 
 
@@ -88,7 +88,7 @@ class Formula:
 
 @dataclasses.dataclass(frozen=True)
 class Calibration:
-    """The downtimes of a real system, compared with a simulation and with a naive model.
+    """The failover times of a real system, compared with a simulation and with a naive model.
 
     The naive model is what you would expect from the configured timeout alone.
 
@@ -120,23 +120,23 @@ class Calibration:
 
     @property
     def limit(self) -> float:
-        """The largest `distance` between real and simulated downtimes that chance can explain.
+        """The largest `distance` between real and simulated failover times that chance can explain.
 
         A correct model stays below this distance in 95% of cases.
 
-        The limit is 1.36 / sqrt(n) for n real downtimes. This one-sample limit applies because
+        The limit is 1.36 / sqrt(n) for n real failover times. This one-sample limit applies because
         there are so many simulated runs that their distribution is effectively known.
         """
         return 1.36 / float(np.sqrt(len(self.real_ms)))
 
     @property
     def distance(self) -> float:
-        """The Kolmogorov-Smirnov distance between real and simulated downtimes."""
+        """The Kolmogorov-Smirnov distance between real and simulated failover times."""
         return _distance(self.real_ms, self.simulated_ms)
 
     @property
     def naive_distance(self) -> float:
-        """The Kolmogorov-Smirnov distance between the real downtimes and the naive model."""
+        """The Kolmogorov-Smirnov distance between the real failover times and the naive model."""
         return _distance(self.real_ms, self.naive_ms)
 
     @property
@@ -151,7 +151,7 @@ class Calibration:
         return self.formula.distance(self.measured.since_renewal_ms)
 
     def interval(self, model_ms: Floats) -> tuple[float, float]:
-        """A 95% interval for the true distance between real and modelled downtimes.
+        """A 95% interval for the true distance between real and modelled failover times.
 
         The distance is the Kolmogorov-Smirnov statistic. The measured distribution lies within
         `limit` of the true one, so the measured distance is wrong by at most that much.
@@ -232,7 +232,7 @@ class Calibration:
         return f"{'within' if distance <= self.limit else 'beyond'} {self.limit:.3f}"
 
     def plot(self, *, ax: Axes | None = None) -> Axes:
-        """Plots the real and modelled downtimes; see `bench.servers.calibration.plot`."""
+        """Plots the real and modelled failover times; see `bench.servers.calibration.plot`."""
         from bench.servers.calibration.plot import plot_calibration
 
         return plot_calibration(self, ax=ax)

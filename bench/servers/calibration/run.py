@@ -1,4 +1,4 @@
-"""Kills the leaders of real systems, and compares the downtimes with those of the simulation.
+"""Kills the leaders of real systems, and compares the failover times with those of the simulation.
 
 The simulation's parameters are derived from the servers' settings, without any fitting. Each
 comparison also includes a naive model, which is what you would expect from the timeout alone.
@@ -53,17 +53,17 @@ def _fail_leaders(
 ) -> None:
     """Crashes or pauses the current leader ``kills`` times, and revives it after each failover.
 
-    Each row has the downtime in ms, and by how much the failover raised the epoch.
+    Each row has the failover time in ms, and by how much the failover raised the epoch.
     """
     moments = random.Random(seed)
     for _ in range(kills):
         before = cluster.wait_leader()
         time.sleep((settle_ms + moments.uniform(0, spread_ms)) / 1e3)
         before = cluster.wait_leader()
-        began = len(cluster.trace.downtimes_ms)
+        began = len(cluster.trace.failover_times_ms)
         getattr(cluster, fault)(before.node)
         after = cluster.wait_leader(120_000, after_epoch=before.epoch)
-        took = cluster.trace.downtimes_ms
+        took = cluster.trace.failover_times_ms
         if len(took) > began:
             add_row(took[-1], after.epoch - before.epoch)
         (cluster.restart if fault == "crash" else cluster.resume)(before.node)
@@ -134,8 +134,8 @@ def _collect(measure: Callable[[AddRow], None], kills: int, progress: bool | Non
     rows: list[tuple[float, float]] = []
     with count_progress(progress, "kill") as report:
 
-        def add_row(downtime_ms: float, other: float) -> None:
-            rows.append((downtime_ms, other))
+        def add_row(failover_ms: float, other: float) -> None:
+            rows.append((failover_ms, other))
             report(len(rows), kills)
 
         try:
@@ -182,7 +182,7 @@ def measure_etcd(
 
 
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Compares the measured downtimes of a real etcd cluster with simulated ones.
+    """Compares the measured failover times of a real etcd cluster with simulated ones.
 
     The simulation uses the settings in ``measured``.
 
@@ -245,7 +245,7 @@ def measure_zookeeper(
 
 
 def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Compares the measured downtimes of a real ZooKeeper ensemble with simulated ones.
+    """Compares the measured failover times of a real ZooKeeper ensemble with simulated ones.
 
     The simulation uses the settings in ``measured``.
 
@@ -305,7 +305,7 @@ def measure_etcd_lease(
 
 
 def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Compares the measured and simulated downtimes of an election that uses etcd leases.
+    """Compares the measured and simulated failover times of an election that uses etcd leases.
 
     The simulation uses the settings in ``measured``.
 
@@ -370,7 +370,7 @@ def measure_zk_session(
 
 
 def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Compares the measured and simulated downtimes of a ZooKeeper-based election.
+    """Compares the measured and simulated failover times of a ZooKeeper-based election.
 
     The clients hold leadership through their ZooKeeper sessions. The simulation uses the settings
     in ``measured``.
@@ -399,7 +399,7 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     return Calibration(measured, simulated, naive, text, (), rule)
 
 
-#: For each system, MEASURE has the function that measures its real downtimes. COMPARE has the
+#: For each system, MEASURE has the function that measures its real failover times. COMPARE has the
 #: function that simulates the same configuration and compares the results.
 MEASURE: dict[str, Callable[..., Measured]] = {
     "etcd": measure_etcd,

@@ -152,7 +152,7 @@ def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
     result = fig16.run(trials, curves=CURVES, threads=threads, progress=False)
     published = fig16.published()
     yield f"{'timeout':<10} {'simulated':>12} {'Raft paper':>12}"
-    for curve, times in result.downtime_ms.items():
+    for curve, times in result.failover_ms.items():
         # An abandoned trial is NaN, and counts as the slowest.
         median = float(np.median(np.where(np.isnan(times), math.inf, times)))
         paper = published[curve].quantiles_ms[0.5]

@@ -51,7 +51,7 @@ def five_node_raft(said: Any) -> Protocol:
     return raft
 
 
-def downtime_ms(cluster: Cluster, limit_ms: float) -> float:
+def failover_ms(cluster: Cluster, limit_ms: float) -> float:
     """Crashes the leader, and returns the time until all follow a new one, or else infinity."""
     crashed_ms = cluster.now
     cluster.crash("leader")
@@ -60,7 +60,7 @@ def downtime_ms(cluster: Cluster, limit_ms: float) -> float:
 
 
 def in_ms(time_ms: float, limit_ms: float) -> str:
-    """Formats a downtime that was measured up to a limit."""
+    """Formats a failover time that was measured up to a limit."""
     return f"{time_ms:,.0f} ms" if time_ms <= limit_ms else f"more than {limit_ms:,.0f} ms"
 
 
@@ -72,10 +72,10 @@ def median_failover(
     Args:
         protocol: The protocol.
         waits_ms: How long each run's first leader leads before it crashes.
-        limit_ms: How long to wait for a leader. A run that needs longer has an infinite downtime.
+        limit_ms: How long to wait for a leader. A run that needs longer has an infinite failover time.
 
     Returns:
-        The median downtime in ms, a run with about that downtime, and the time of its crash, which
+        The median failover time in ms, a run with about that failover time, and the time of its crash, which
         is 0 if it had no leader to crash.
     """
 
@@ -85,7 +85,7 @@ def median_failover(
             return math.inf, cluster, 0.0
         cluster.run_for(waits_ms[seed])
         crashed_ms = cluster.now
-        return downtime_ms(cluster, limit_ms), cluster, crashed_ms
+        return failover_ms(cluster, limit_ms), cluster, crashed_ms
 
     times = [run(seed, record=False)[0] for seed in range(len(waits_ms))]
     _, cluster, crashed_ms = run(times.index(statistics.median_high(times)), record=True)

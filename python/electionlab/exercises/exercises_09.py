@@ -9,7 +9,7 @@ from electionlab.model.network import Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
 _LIMIT_MS = 2000
-_MAX_DOWNTIME_MS, _MAX_MESSAGES_PER_S, _QUIET_PERIOD_S = 250.0, 60.0, 20
+_MAX_FAILOVER_MS, _MAX_MESSAGES_PER_S, _QUIET_PERIOD_S = 250.0, 60.0, 20
 _HEARTBEATS = ("Heartbeat", "HeartbeatReply")
 
 
@@ -45,7 +45,7 @@ def _judge_messages(answer: int) -> Judgement:
 @exercise("""
     9.2: el.Raft(5, heartbeat_interval_ms=..., election_timeout_ms=(..., ...))
 
-    Tune a five-node Raft cluster to meet three goals. Its median downtime over 40 crashes must be
+    Tune a five-node Raft cluster to meet three goals. Its median failover time over 40 crashes must be
     at most 250 ms. Without faults, it must send at most 60 messages per second, and it must keep
     the same leader for 20 s.
 
@@ -56,8 +56,8 @@ def _judge_messages(answer: int) -> Judgement:
 def _judge_raft(answer: Protocol) -> Judgement:
     waits_ms = [500 + 37 * seed for seed in range(40)]
     back, typical, crashed_ms = median_failover(answer, waits_ms, _LIMIT_MS)
-    if back > _MAX_DOWNTIME_MS:
-        why = f"the median downtime is {in_ms(back, _LIMIT_MS)}. Here is a typical run."
+    if back > _MAX_FAILOVER_MS:
+        why = f"the median failover time is {in_ms(back, _LIMIT_MS)}. Here is a typical run."
         return wrong(why, typical, start_ms=max(crashed_ms - 50, 0))
     quiet = Cluster(answer, seed=1, initial_leader=1)
     quiet.run(until=1000.0 * _QUIET_PERIOD_S)
@@ -67,4 +67,4 @@ def _judge_raft(answer: Protocol) -> Judgement:
     if a_second > _MAX_MESSAGES_PER_S:
         why = f"the cluster sends {a_second:.0f} messages per second, which is too many."
         return wrong(why, quiet, messages=_HEARTBEATS, end_ms=500)
-    return right(f"the median downtime is {back:.0f} ms, at {a_second:.0f} messages per second.")
+    return right(f"the median failover time is {back:.0f} ms, at {a_second:.0f} messages per second.")

@@ -56,10 +56,10 @@ class ObservedTrace(ReadOnlyTrace):
         return ObservedTrace, (self.recipe, self._rows)
 
     @property
-    def downtimes_ms(self) -> list[float]:
-        """The length of each outage in ms, from the loss of a leader until a new one takes over.
+    def failover_times_ms(self) -> list[float]:
+        """The time of each failover in ms, from the loss of a leader until a new one is elected.
 
-        A leader is lost when it crashes, is paused or resigns. An outage that has not ended yet is
+        A leader is lost when it crashes, is paused or resigns. A failover that has not ended is
         omitted.
         """
         down: float | None = None

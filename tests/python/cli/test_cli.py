@@ -256,8 +256,8 @@ def test_all_outputs_of_the_fig16_command_match_the_python_api() -> None:
     assert Path("fig.png").read_bytes().startswith(PNG)
     with Path("trials.csv").open(newline="", encoding="utf-8") as file:
         rows = list(csv.DictReader(file))
-    for curve, times in same.downtime_ms.items():
-        written = [float(row["downtime_ms"]) for row in rows if row["curve"] == curve]
+    for curve, times in same.failover_ms.items():
+        written = [float(row["failover_ms"]) for row in rows if row["curve"] == curve]
         np.testing.assert_allclose(written, times)
     got = document(*arguments)
     assert (got["model"], got["seed"], got["unit"]) == ("fitted", 5, "ms")

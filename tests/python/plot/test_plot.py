@@ -643,17 +643,17 @@ def test_clusters_of_any_size_can_be_plotted(nodes: int) -> None:
 
 def test_the_ecdf_plot_shows_the_share_of_runs_at_or_below_each_value() -> None:
     values = np.array([30.0, 10.0, np.nan, 20.0, 20.0, np.nan, 50.0, 5.0])
-    ax = plot.plot_ecdf(values, quantity="downtime")
+    ax = plot.plot_ecdf(values, quantity="failover time")
     render(ax)
     x, y = artists(ax, "ecdf-0")[0].get_data()
     for at in (0.0, 4.9, 5.0, 15.0, 20.0, 29.0, 30.0, 49.0, 50.0, 51.0):
         share = np.nansum(values <= at) / len(values)
         assert y[np.searchsorted(x, at, side="right") - 1] == pytest.approx(share), at
     assert y[-1] == pytest.approx(6 / 8)
-    assert ax.get_xlabel() == "downtime (ms)"
+    assert ax.get_xlabel() == "failover time (ms)"
     assert ax.get_ylabel() == "share of runs at or below"
     assert legend_of(ax) == ["8 runs, 2 unfinished"]
-    assert ax.get_title(loc="left") == "The median downtime is 25 ms"  # NaN counts as longest
+    assert ax.get_title(loc="left") == "The median failover time is 25 ms"  # NaN counts as longest
 
 
 def test_the_ecdf_confidence_band_matches_the_dvoretzky_kiefer_wolfowitz_bound() -> None:

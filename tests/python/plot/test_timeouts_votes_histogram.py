@@ -327,6 +327,22 @@ def test_a_failed_ballot_view_or_round_is_no_split_vote(protocol: Any) -> None:
     assert result.plot_histogram("no_leader_ms", ax=axes()).get_legend() is None
 
 
+@pytest.mark.parametrize(
+    ("experiment", "is_failover"),
+    [
+        (el.experiments.leader_crash(), True),
+        (el.experiments.partition(), True),
+        (el.experiments.schedule([(900, el.actions.crash("leader"))]), True),
+        (el.experiments.schedule([(0, el.actions.crash(1))]), False),
+        (el.experiments.cold_start(), False),
+    ],
+)
+def test_a_first_election_is_not_labelled_as_a_failover(experiment: Any, is_failover: bool) -> None:
+    result = el.sweep(el.Raft(3), experiment=experiment, trials=5, seed=1)
+    labels = {result.plot_ecdf(m, ax=axes()).get_xlabel() for m in ("elected_ms", "agreed_ms")}
+    assert ["failover" in label for label in labels] == [is_failover] * 2
+
+
 def test_unfinished_trials_do_not_suggest_a_split_brain() -> None:
     crash = el.experiments.leader_crash(horizon_ms=100)
     result = el.sweep(el.Raft(3), experiment=crash, trials=5, seed=1)

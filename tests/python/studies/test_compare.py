@@ -305,7 +305,7 @@ def test_a_renamed_copy_gets_the_times_of_its_original() -> None:
 
 def test_pre_vote_is_about_as_fast_as_plain_raft() -> None:
     found = compare([el.Raft(5, pre_vote=True), "raft"], **FEW)
-    first, second = (found.measurement(n, "downtime_ms_p50").value for n in found.protocols)
+    first, second = (found.measurement(n, "failover_ms_p50").value for n in found.protocols)
     assert first == pytest.approx(second, rel=0.3)
     assert str(found).splitlines()[0].split() == " ".join(REQUIREMENTS).split()
 
@@ -450,7 +450,7 @@ def test_the_table_shows_the_measures_that_its_notes_name(three: Comparison) -> 
         100 * max(value("time_with_two_leaders", fault) for fault in FAULTS),
         100 * min(value("runs_that_agree_again", fault) for fault in FAULTS),
         100 * value("time_in_agreement", "crash"),
-        *map(value, ("downtime_ms_p50", "downtime_ms_p95", "failover_messages")),
+        *map(value, ("failover_ms_p50", "failover_ms_p95", "failover_messages")),
         value("leader_changes_per_h", "hour"),
     ]
     assert list(map(float, shown)) == pytest.approx(exact, rel=5e-3)
@@ -473,10 +473,10 @@ def test_failover_is_no_faster_than_the_timeouts_allow(three: Comparison) -> Non
     for name, least in (("raft", T * 2 / 3 - 10), ("bully", T * 2 / 3 - 10)):
         assert three.measurement(name, "detection_ms_p05").value >= least
         low, mid, high = (
-            three.measurement(name, f"downtime_ms_{q}").value for q in ("p05", "p50", "p95")
+            three.measurement(name, f"failover_ms_{q}").value for q in ("p05", "p50", "p95")
         )
         assert least < low < mid < high < 1.6 * T
-    assert math.isnan(three.measurement("le_lann", "downtime_ms_p50").value)
+    assert math.isnan(three.measurement("le_lann", "failover_ms_p50").value)
 
 
 def test_the_leader_carries_half_of_the_messages(three: Comparison) -> None:
@@ -511,7 +511,7 @@ def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) 
         for column, measure, fault, unit in (
             ("messages per failover", "failover_messages", "", 1),
             ("time with two leaders in partitions", "time_with_two_leaders", "partition", 100),
-            ("median downtime, ms", "downtime_ms_p50", "", 1),
+            ("median failover time, ms", "failover_ms_p50", "", 1),
         ):
             one = three.measurement(name, measure, fault)
             figures = [float(text) for text in re.findall(r"[\d.]+", familiar.loc[name, column])]
@@ -527,7 +527,7 @@ def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) 
 def test_a_comparison_accepts_another_cluster_size() -> None:
     seven = compare(["raft", "le_lann"], nodes=7, runs=3, trials=5, hours=1, threads=2)
     assert seven.nodes == 7
-    assert seven.measurement("raft", "downtime_ms_p50").nodes == 7
+    assert seven.measurement("raft", "failover_ms_p50").nodes == 7
     assert seven.measurement("raft", "time_with_two_leaders", "partition").nodes == 7
     assert seven.measurement("le_lann", "first_messages").value == 49
     assert "49 msgs" in seven.table().loc["le_lann", "performance"]
@@ -538,10 +538,10 @@ def test_the_plot_shows_every_protocol(three: Comparison) -> None:
     import matplotlib.pyplot as plt
 
     axes = three.plot()
-    split, downtime, cost = ([label.get_text() for label in ax.get_yticklabels()] for ax in axes)
-    assert set(split) == set(downtime) == set(filter(three.fails_over, three.protocols))
+    split, failover, cost = ([label.get_text() for label in ax.get_yticklabels()] for ax in axes)
+    assert set(split) == set(failover) == set(filter(three.fails_over, three.protocols))
     assert set(cost) == set(three.protocols)
-    medians = [three.measurement(name, "downtime_ms_p50").value for name in downtime]
+    medians = [three.measurement(name, "failover_ms_p50").value for name in failover]
     assert np.array_equal(axes[1].lines[0].get_xdata(), sorted(medians))
     assert medians == sorted(medians)
     assert "ms" in axes[1].get_xlabel()
@@ -571,9 +571,9 @@ def stuck() -> Comparison:
 
 def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> None:
     works, deaf, unstarted = stuck.protocols
-    assert not stuck.measurement(works, "downtime_ms_p50").at_least
-    downtime = stuck.measurement(deaf, "downtime_ms_p50")
-    assert (downtime.value, downtime.at_least, downtime.censored) == (200 * 400, True, 7)
+    assert not stuck.measurement(works, "failover_ms_p50").at_least
+    failover = stuck.measurement(deaf, "failover_ms_p50")
+    assert (failover.value, failover.at_least, failover.censored) == (200 * 400, True, 7)
     assert stuck.measurement(unstarted, "first_ms_p50").text("ms") == "> 80,000 ms"
     for name in (deaf, unstarted):
         assert stuck.table().loc[name, "performance"].count("> ") == 3
@@ -583,17 +583,17 @@ def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> 
 def test_a_lower_bound_never_wins_a_ranking(stuck: Comparison) -> None:
     import matplotlib.pyplot as plt
 
-    _, downtime, cost = stuck.plot()
-    for ax in (downtime, cost):
+    _, failover, cost = stuck.plot()
+    for ax in (failover, cost):
         assert ax.get_yticklabels()[0].get_text() == stuck.protocols[0]
         assert sum("7 of 7" in t.get_text() and "> " in t.get_text() for t in ax.texts) == 2
         assert "2 of 3" in ax.get_title(loc="left")
-    assert len(downtime.lines[0].get_xdata()) == 1
+    assert len(failover.lines[0].get_xdata()) == 1
     plt.close("all")
 
 
 def test_a_measure_that_does_not_apply_is_not_censored(three: Comparison) -> None:
-    for measure in ("downtime_ms_p50", "failover_messages"):
+    for measure in ("failover_ms_p50", "failover_messages"):
         one = three.measurement("le_lann", measure)
         assert (str(one), one.censored, one.at_least) == ("does not apply", 0, False)
 

@@ -108,18 +108,18 @@ def test_equal_timeouts_find_no_leader_within_10_s() -> None:
 
 
 @pytest.mark.slow
-def test_no_downtime_is_below_half_the_minimum_timeout(fitted: fig16.Fig16) -> None:
-    """No downtime is below half the minimum timeout.
+def test_no_failover_time_is_below_half_the_minimum_timeout(fitted: fig16.Fig16) -> None:
+    """No failover time is below half the minimum timeout.
 
     A survivor's timeout starts at the last heartbeat, and at most half of it has passed when the
     leader crashes.
     """
-    for curve, times in fitted.downtime_ms.items():
+    for curve, times in fitted.failover_ms.items():
         low = float(curve.split("-")[0])
         assert np.nanmin(times) > low / 2 * (1 - 1e-4), curve  # clocks are 55 ppm off at most
 
 
-def test_mean_downtime_falls_with_more_random_or_shorter_timeouts(fitted: fig16.Fig16) -> None:
+def test_mean_failover_time_falls_with_more_random_or_shorter_timeouts(fitted: fig16.Fig16) -> None:
     mean = fitted.table().set_index("curve")["mean_ms"]
     narrow = [mean[curve] for curve in fig16.TOP[:-1]]
     assert narrow == sorted(narrow, reverse=True)
@@ -127,16 +127,16 @@ def test_mean_downtime_falls_with_more_random_or_shorter_timeouts(fitted: fig16.
     assert scaled == sorted(scaled)
 
 
-def test_the_downtimes_of_one_timeout_range_depend_on_neither_threads_nor_other_ranges() -> None:
+def test_the_failover_times_of_one_timeout_range_depend_on_neither_threads_nor_other_ranges() -> None:
     one = fig16.run(700, 3, ["150-155", "25-50"], threads=1)
     two = fig16.run(700, 3, ["25-50", "150-155"], threads=2)
     assert set(one.curves) == set(two.curves)
     for curve in one.curves:
-        np.testing.assert_array_equal(one.downtime_ms[curve], two.downtime_ms[curve])
+        np.testing.assert_array_equal(one.failover_ms[curve], two.failover_ms[curve])
     longer = fig16.run(900, 3, ["25-50"])
-    np.testing.assert_array_equal(longer.downtime_ms["25-50"][:700], one.downtime_ms["25-50"])
+    np.testing.assert_array_equal(longer.failover_ms["25-50"][:700], one.failover_ms["25-50"])
     other = fig16.run(700, 4, ["25-50"])
-    assert not np.array_equal(other.downtime_ms["25-50"], one.downtime_ms["25-50"])
+    assert not np.array_equal(other.failover_ms["25-50"], one.failover_ms["25-50"])
 
 
 def test_the_experiment_uses_the_setup_of_the_raft_paper() -> None:
@@ -155,7 +155,7 @@ def test_the_experiment_uses_the_setup_of_the_raft_paper() -> None:
 
 def test_the_crash_is_drawn_from_the_moment_when_the_heartbeat_is_handled() -> None:
     slow = fig16.Model(name="slow", one_way_delay_ms=20.0, write_delay_ms=0.0, processing_ms=10.0)
-    times = fig16.run(5000, curves=["150-400"], model=slow).downtime_ms["150-400"]
+    times = fig16.run(5000, curves=["150-400"], model=slow).failover_ms["150-400"]
     # At best, half a timeout passes, then three messages travel, and a second vote is handled.
     assert 0 < times.min() - (75 + 3 * 30 + 10) < 10
 
@@ -187,7 +187,7 @@ def test_a_deposed_leader_falls_silent() -> None:
 def test_table_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
     table = fitted.table().set_index("curve")
     known = fig16.published()
-    for curve, times in fitted.downtime_ms.items():
+    for curve, times in fitted.failover_ms.items():
         line, beside = table.loc[curve], known[curve]
         ended = np.sort(np.nan_to_num(times, nan=fig16.HORIZON_MS))
         assert line["mean_at_least"] == line["max_at_least"] == np.isnan(times).any()
@@ -203,10 +203,10 @@ def test_table_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
 
 def test_the_data_frame_has_a_row_for_every_trial(fitted: fig16.Fig16) -> None:
     frame = fitted.to_frame()
-    assert list(frame.columns) == ["curve", "trial", "downtime_ms", "censored"]
+    assert list(frame.columns) == ["curve", "trial", "failover_ms", "censored"]
     assert len(frame) == 10_000
     part = frame[frame["curve"] == "12-24"]
-    np.testing.assert_array_equal(part["downtime_ms"], fitted.downtime_ms["12-24"])
+    np.testing.assert_array_equal(part["failover_ms"], fitted.failover_ms["12-24"])
     np.testing.assert_array_equal(part["trial"], np.arange(1000))
 
 
@@ -272,10 +272,10 @@ def test_ctrl_c_keeps_what_was_finished() -> None:
     )
     assert result.interrupted
     assert result.curves == ("12-24",)
-    times = result.downtime_ms["12-24"]
+    times = result.failover_ms["12-24"]
     assert 0 < times.size < 3_000_000
     same = fig16.run(200, curves=["12-24"])
-    np.testing.assert_array_equal(times[:200], same.downtime_ms["12-24"])
+    np.testing.assert_array_equal(times[:200], same.failover_ms["12-24"])
     assert signal.getsignal(signal.SIGINT) is before
 
 

@@ -101,7 +101,8 @@ const OUTCOMES = {
         if (!outage) return [false, "Nobody leads.", `${capital(count(tries))} elections so far, ` +
             "and none has a winner."];
         return [true, `Node ${leader} leads.`, `It took ${count(tries)} election` +
-            `${tries > 1 ? "s" : ""}, and the downtime was ${rounded(outage.to - outage.from)}.`];
+            `${tries > 1 ? "s" : ""}, and the failover time was ` +
+            `${rounded(outage.to - outage.from)}.`];
     },
     elections(run) {
         const changes = run.tenures().length - 1;
@@ -387,7 +388,7 @@ export function showSliders(root, source, model) {
     };
 }
 
-// The distribution of the downtime. A click on a bar opens that trial in the playground.
+// The distribution of the failover time. A click on a bar opens that trial in the playground.
 class ElectionsFigure {
     constructor(root, page) {
         Object.assign(this, { root, page });

@@ -19,7 +19,7 @@ from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject,
 class Election:
     """The measurements of one run that has a cold start, an idle period and a failover.
 
-    A value is NaN if it does not apply, such as the downtime of a protocol that elects only once,
+    A value is NaN if it does not apply, such as the failover time of a protocol that elects only once,
     or the idle load of a cluster that never became idle.
 
     Attributes:
@@ -28,7 +28,7 @@ class Election:
         messages: The number of messages that a leader crash causes, until all agree again.
         detection_ms: From the crash until a node gives up on the leader.
         election_ms: From that candidacy until some node acts as leader.
-        downtime_ms: From the crash until all agree.
+        failover_ms: From the crash until all agree.
         leader_share: The leader's share of all sends and deliveries while the cluster is idle.
         quiet_per_s: The number of messages per second while the cluster is idle.
         censored: The names of the values that are only lower bounds, because the run did not finish
@@ -40,7 +40,7 @@ class Election:
     messages: float = math.nan
     detection_ms: float = math.nan
     election_ms: float = math.nan
-    downtime_ms: float = math.nan
+    failover_ms: float = math.nan
     leader_share: float = math.nan
     quiet_per_s: float = math.nan
     censored: frozenset[str] = frozenset()
@@ -61,8 +61,8 @@ class Failover:
     messages: float = 0.0
     detection_ms: float = 0.0
     election_ms: float = 0.0
-    downtime_ms: float = 0.0
-    censored: frozenset[str] = frozenset({"messages", "detection_ms", "election_ms", "downtime_ms"})
+    failover_ms: float = 0.0
+    censored: frozenset[str] = frozenset({"messages", "detection_ms", "election_ms", "failover_ms"})
 
 
 def agrees_within(cluster: Cluster, within_ms: float) -> bool:
@@ -134,25 +134,25 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     baseline = cluster.fork()
     cluster.crash(leader)
     finished = bool(cluster.run_until_leader(patience_ms, agreed=agreed))
-    downtime_ms = cluster.now - crashed if finished else patience_ms
+    failover_ms = cluster.now - crashed if finished else patience_ms
     # If the nodes already agree on the leader, the failover is over, so handle only the remaining
     # events of this instant. Otherwise run for ten more message delays, so that the messages in
     # flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
-    censored = set() if finished else {"messages", "downtime_ms"}
+    censored = set() if finished else {"messages", "failover_ms"}
     censored |= {phase for phase in ("detection_ms", "election_ms") if entry[phase] is None}
     # A phase that has not ended has lasted until now.
     detection_ms, elected_ms = (
-        downtime_ms if entry[stage] is None else entry[stage]
+        failover_ms if entry[stage] is None else entry[stage]
         for stage in ("detection_ms", "elected_ms")
     )
     return Failover(
         sum(caused(cluster, baseline, leader, crashed, crashed + elected_ms).values()),
         detection_ms,
         elected_ms - detection_ms,
-        downtime_ms,
+        failover_ms,
         frozenset(censored),
     )
 

@@ -251,7 +251,7 @@ class Comparison:
             uniqueness,
             worst_text("runs_that_agree_again", 1),
             under_crashes("time_in_agreement"),
-            performance("downtime_ms", "failover_messages"),
+            performance("failover_ms", "failover_messages"),
             number("leader_changes_per_h", "hour") + " /h",
         ]
 
@@ -308,7 +308,7 @@ class Comparison:
 
         Cost is the number of messages per failover. Consistency is the share of the time with two
         leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
-        is the median downtime after a crash. Brackets give 95 % intervals.
+        is the median failover time after a crash. Brackets give 95 % intervals.
         """
         import pandas as pd
 
@@ -331,8 +331,8 @@ class Comparison:
                         "no epochs" if math.isnan(epoch.value) else _percent_text(epoch)
                     ),
                     "claimed speed": speed,
-                    "median downtime, ms": _measurement_text(
-                        self.measurement(name, "downtime_ms_p50")
+                    "median failover time, ms": _measurement_text(
+                        self.measurement(name, "failover_ms_p50")
                     ),
                 }
             )
@@ -361,7 +361,7 @@ class Comparison:
     def plot(
         self, ax: Sequence[Axes] | None = None, *, size: Size | None = None
     ) -> tuple[Axes, Axes, Axes]:
-        """Plots guarantees, downtime and cost; see `electionlab.studies.comparison.plot`."""
+        """Plots guarantees, failover time and cost; see `electionlab.studies.comparison.plot`."""
         from electionlab.studies.comparison.plot import plot_comparison
 
         return plot_comparison(self, ax=ax, size=size)

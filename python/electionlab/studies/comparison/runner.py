@@ -145,7 +145,7 @@ class ProtocolBenchmark:
                 ),
             }
             for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
-                for key in ("first_ms", "detection_ms", "election_ms", "downtime_ms"):
+                for key in ("first_ms", "detection_ms", "election_ms", "failover_ms"):
                     figures["performance", f"{key}_{label}"] = estimate_column(found, key, level)
             self._record(figures, n=n)
         self._plan.step()

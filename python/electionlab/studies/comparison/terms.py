@@ -133,7 +133,7 @@ def differences(subjects: Sequence[Subject]) -> dict[str, str]:
     if _differ(ends):
         found["timeouts"] = (
             f"The timeouts differ, in ms: {by_value(timeouts)}. The timeout decides most of the "
-            f"downtime. {remedy}"
+            f"failover time. {remedy}"
         )
     elif _differ(list(beats.values())) and any(
         _differ([beats[each.label], _usual_facts(each)["heartbeat_interval_ms"]])

@@ -249,7 +249,7 @@ def run(
             `Fig16.sweep`.
 
     Returns:
-        The downtime of every trial.
+        The failover time of every trial.
 
     Raises:
         KeyboardInterrupt: Ctrl-C was pressed. `partial_result` then has the finished trials.
@@ -267,7 +267,7 @@ def run(
 
     def figure(found: Sweep) -> Fig16:
         # The sweep draws the crash from the sending of a heartbeat, but the model from its
-        # handling. The leader is silent in between, so the later crash only shortens each downtime
+        # handling. The leader is silent in between, so the later crash only shortens each failover time
         # by this lag.
         lag_ms = sum(
             float(np.median(_core.draw_distribution(plain(delay), 10_001, 0)))
@@ -325,12 +325,12 @@ _STATISTICS: dict[str, Callable[[npt.NDArray[np.float64]], Any]] = {
 
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class Fig16:
-    """The result of the Figure 16 experiment: the downtime of every trial, for each curve.
+    """The result of the Figure 16 experiment: the failover time of every trial, for each curve.
 
     Attributes:
         seed: The random seed of the trials.
         model: The timing of servers and links.
-        downtime_ms: For each curve, a float64 array with the time from the crash until all
+        failover_ms: For each curve, a float64 array with the time from the crash until all
             survivors follow the new leader. Abandoned trials are NaN.
         sweep: The sweep that ran the trials. Its crashes come earlier by the time that a heartbeat
             takes to arrive and be handled, so its ``agreed_ms`` is longer by that much.
@@ -339,14 +339,14 @@ class Fig16:
 
     seed: int
     model: Model
-    downtime_ms: dict[str, npt.NDArray[np.float64]]
+    failover_ms: dict[str, npt.NDArray[np.float64]]
     sweep: Sweep
     horizon_ms: float
 
     @property
     def curves(self) -> tuple[str, ...]:
         """Names of the curves that were run."""
-        return tuple(self.downtime_ms)
+        return tuple(self.failover_ms)
 
     @property
     def interrupted(self) -> bool:
@@ -356,10 +356,10 @@ class Fig16:
     @property
     def censored(self) -> dict[str, int]:
         """For each curve, the number of trials that found no leader within the time limit."""
-        return {c: int(np.count_nonzero(np.isnan(t))) for c, t in self.downtime_ms.items()}
+        return {c: int(np.count_nonzero(np.isnan(t))) for c, t in self.failover_ms.items()}
 
     def __repr__(self) -> str:
-        counts = sorted({len(times) for times in self.downtime_ms.values()})
+        counts = sorted({len(times) for times in self.failover_ms.values()})
         return (
             f"Fig16(curves={', '.join(self.curves)}; trials={', '.join(map(str, counts))}; "
             f"model={self.model.name}; seed={self.seed})"
@@ -369,20 +369,20 @@ class Fig16:
         """Returns a DataFrame with one row per trial.
 
         Returns:
-            The columns are curve (a category), trial (from 0 within each curve), downtime_ms (NaN
+            The columns are curve (a category), trial (from 0 within each curve), failover_ms (NaN
             for an abandoned trial) and censored.
         """
         import pandas as pd
 
-        sizes = [len(times) for times in self.downtime_ms.values()]
-        times = np.concatenate([*self.downtime_ms.values(), np.empty(0)])
+        sizes = [len(times) for times in self.failover_ms.values()]
+        times = np.concatenate([*self.failover_ms.values(), np.empty(0)])
         codes = np.repeat(np.arange(len(sizes)), sizes)
         names = pd.Index(self.curves, dtype="str")
         return pd.DataFrame(
             {
                 "curve": pd.Categorical.from_codes(codes.tolist(), categories=names),
                 "trial": np.concatenate([*map(np.arange, sizes), np.empty(0, dtype=np.int64)]),
-                "downtime_ms": times,
+                "failover_ms": times,
                 "censored": np.isnan(times),
             }
         )
@@ -401,7 +401,7 @@ class Fig16:
 
         known = published()
         lines = []
-        for curve, times in self.downtime_ms.items():
+        for curve, times in self.failover_ms.items():
             beside = known.get(curve)
             lines.append(
                 {

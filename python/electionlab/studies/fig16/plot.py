@@ -28,7 +28,7 @@ def plot_fig16(
     ax: tuple[Axes, Axes] | None = None,
     size: Size | None = None,
 ) -> tuple[Axes, Axes]:
-    """Draws both panels of the figure, which show the distribution of the downtime.
+    """Draws both panels of the figure, which show the distribution of the failover time.
 
     Args:
         result: The result of `electionlab.studies.fig16.run`. Extra curves go in the top panel.
@@ -69,7 +69,7 @@ def plot_fig16(
 def _panel_title(result: Fig16, curves: Sequence[str]) -> str:
     medians = sorted(
         (float(np.median(np.where(np.isnan(times), np.inf, times))), curve)
-        for curve, times in result.downtime_ms.items()
+        for curve, times in result.failover_ms.items()
         if curve in curves and times.size
     )
     if not medians:
@@ -80,11 +80,11 @@ def _panel_title(result: Fig16, curves: Sequence[str]) -> str:
         + f" with timeouts of {curve} ms"
         for median, curve in ends
     ]
-    return f"The median downtime is {', but '.join(parts)}"
+    return f"The median failover time is {', but '.join(parts)}"
 
 
 def _caption(result: Fig16) -> str:
-    counts = sorted({len(times) for times in result.downtime_ms.values()})
+    counts = sorted({len(times) for times in result.failover_ms.values()})
     trials = " or ".join(f"{count:,}" for count in counts)
     return (
         f"Raft, 5 nodes, 2 of the 4 survivors cannot win; {trials} trials per curve, seed "
@@ -97,11 +97,11 @@ def _draw_panel(
 ) -> None:
     entries: list[tuple[Line2D, str]] = []
     for curve, number in styles.items():
-        if curve not in result.downtime_ms:
+        if curve not in result.failover_ms:
             continue
         colour = charts.COLOURS[number % len(charts.COLOURS)]
         mark = charts.MARKERS[number % len(charts.MARKERS)]
-        times = np.sort(result.downtime_ms[curve])
+        times = np.sort(result.failover_ms[curve])
         found = times[~np.isnan(times)]
         ax.step(
             np.concatenate([found[:1], found]),
@@ -139,7 +139,7 @@ def _draw_panel(
     ax.xaxis.set_minor_formatter(NullFormatter())
     ax.yaxis.set_major_formatter(PercentFormatter())
     ax.set_ylim(0, 101)
-    ax.set_xlabel("time without a leader (ms)", fontsize=style.FONT_SIZE + 1)
+    ax.set_xlabel("failover time (ms)", fontsize=style.FONT_SIZE + 1)
     ax.set_ylabel("cumulative percent of trials", fontsize=style.FONT_SIZE + 1)
     ax.tick_params(labelsize=style.FONT_SIZE)
     ax.grid(color=style.LIGHT, linewidth=0.6)
