@@ -55,6 +55,8 @@ _COLOURS = ("#3F7FBF", "#2A9078", "#AA5C9A", "#8A7A1E")
 _EXPIRY = style.ROLES["candidate"].text
 # A node with more expiries than this gets no labels for them.
 _MAX_LABELS = 4
+# The states of a diagnosis in which a leader can be reached or a value is chosen.
+_SETTLED = ("agreed", "disputed", "decided")
 
 Entries = list[tuple[Artist, str]]
 
@@ -76,7 +78,8 @@ def plot_timeouts(
     The height of the shade above a node is the time that its timeout has left, on one scale for
     all nodes. It jumps up when a heartbeat resets the timeout, and ends in a dot when the timeout
     expires. The bars and the red marks are those of `plot_roles`. After the end of the run, a
-    dashed line leads each running timeout to the time at which it is due.
+    dashed line leads each running timeout to the time at which it is due. A red cross on a slope
+    marks a message that the network lost at random, if messages of its kind reset that timeout.
 
     All times are simulated times, so a node with a slow clock has a longer timeout. A timeout also
     runs out during a pause, although its node can react only afterwards. Timers that only pace a
@@ -118,7 +121,7 @@ def plot_timeouts(
     draw_cuts(ax, lanes)
     draw_split_brain(ax, lanes)
     slopes = _Slopes(ax, lanes, found, longest)
-    entries = slopes.draw_shades() + slopes.draw_resets() + slopes.draw_ends()
+    entries = slopes.draw_shades() + slopes.draw_resets() + slopes.draw_losses() + slopes.draw_ends()
     room = room_of(ax)
     slopes.write_labels(room)
     write_names(room, names)
@@ -131,7 +134,7 @@ def plot_timeouts(
 def _right_end(lanes: Lanes, found: Sequence[Timeout]) -> float:
     """Returns an end of the axis that shows when the running timeouts are due, if that matters."""
     diagnosis = next(diagnoses(lanes.trace, [lanes.end_ms]))
-    if diagnosis and diagnosis.state in ("agreed", "disputed", "decided"):
+    if diagnosis and diagnosis.state in _SETTLED:
         return lanes.end_ms
     due = [t.due_ms for t in found if t.ending == "running"]
     return max([lanes.end_ms, *(at + 0.03 * (at - lanes.start_ms) for at in due)])
@@ -192,6 +195,29 @@ class _Slopes:
         text = listed(said if len(said) <= 2 else [said[0], "others"], "or")
         key = Line2D([], [], color=style.SOFT_INK, linestyle="", marker="|", markersize=9)
         return [(key, f"reset by {text}")] if resets else []
+
+    def draw_losses(self) -> Entries:
+        """Marks where a lost message would have arrived, if its kind resets a running timeout."""
+        trace = self.lanes.trace
+        kinds = trace._columns["message_kind"]
+        resetting = {(t.name, int(kinds[t.reset_by])) for t in self.found if t.reset_by >= 0}
+        lost = collections.defaultdict(list)
+        for f in timeline.flights(trace, end_ms=self.lanes.end_ms):
+            if f.fate == "loss" and self.lanes.shows(f.end_ms):
+                lost[f.receiver].append(f)
+        missed = [
+            (self.point(t, f.end_ms), style.plain(trace.message_kinds[f.kind]))
+            for t in self.found
+            for f in lost[t.node]
+            if t.start_ms <= f.end_ms < t.end_ms and (t.name, f.kind) in resetting
+        ]
+        if not missed:
+            return []
+        places, names = zip(*missed, strict=True)
+        x, y = zip(*places, strict=True)
+        crosses = self.ax.scatter(x, y, s=24, marker="x", color=style.NO, lw=1.3, zorder=5)
+        crosses.set_gid("lost-loss")
+        return [(crosses, f"lost {names[0] if len(set(names)) == 1 else 'message'}")]
 
     def draw_ends(self) -> Entries:
         """Marks the expiries, and continues the running timeouts beyond the end of the run."""
@@ -323,5 +349,11 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
         acting = (s for s in spans if s.start_ms < reign.start_ms < s.end_ms and s.role == "leader")
         if rival := next((span.node for span in acting if span.node != reign.node), 0):
             parts[-1] += f", while {names[rival - 1]} still does"
+    elif len(expired) > len({(t.node, t.name) for t in expired}):
+        # A timeout has expired twice, so an attempt has failed.
+        end_ms = min(lanes.end_ms, trace.end_ms)
+        diagnosis = next(diagnoses(trace, [end_ms]))
+        if diagnosis and diagnosis.state not in _SETTLED:
+            parts.append(f"nobody has won by {moment(trace, end_ms)}")
     gap = ";\n" if len("; ".join(parts)) > 95 else "; "
     return capitalized(gap.join(filter(None, ["; ".join(parts[:2]), "; ".join(parts[2:])])))

@@ -260,6 +260,8 @@ def _reasons(election: Election) -> Iterator[str]:
     elif election.outcome == "refused":
         refusers = {node for tally in election.tallies for node in tally.refusers}
         yield f"by {name_nodes(sorted(refusers))}"
+    elif election.outcome == "out of reach" and not election.absent:
+        yield f"no candidate reaches more than {counted(election.reach, 'node')}"
     elif election.outcome in ("split", "out of reach"):
         for why in dict.fromkeys(election.absent.values()):
             nodes = sorted(node for node in election.absent if election.absent[node] == why)

@@ -75,7 +75,9 @@ class Election:
         winners: The step in which each winner won. Only a broken protocol has several.
         outcome: "won", "chosen", "split", "out of reach", "refused", "overtaken", "abandoned" or
             "still open".
-        absent: The nodes that were "down", "paused" or "cut off" from all candidates.
+        absent: The nodes that were "down", "paused" or "cut off" from all candidates. It is empty
+            if the quorum is out of reach only because the candidates miss different nodes.
+        reach: The largest number of nodes that a losing candidate reached, counting itself.
     """
 
     word: str
@@ -85,6 +87,7 @@ class Election:
     winners: dict[Label, int] = dataclasses.field(default_factory=dict)
     outcome: str = ""
     absent: dict[Label, str] = dataclasses.field(default_factory=dict)
+    reach: int = 0
 
     def tally(self, candidate: Label, kind: str, step: int) -> Tally:
         """Returns a candidate's tally, which begins in ``step`` if there is none yet."""
@@ -381,12 +384,15 @@ def _loss(run: _Run, election: Election, is_quorum: IsQuorum, has_later: bool) -
         absences.append(absent)
         reaches.append(set() if is_gone else everyone - set(absent) | set(tally.counted))
     election.absent = {n: w for n, w in absences[0].items() if all(n in a for a in absences)}
+    election.reach = max(map(len, reaches))
 
     def is_hopeless(lost: Callable[[Tally], set[Label]]) -> bool:
         pairs = zip(tallies, reaches, strict=True)
         return not any(is_quorum(reach - (lost(t) - set(t.voters))) for t, reach in pairs)
 
     if is_hopeless(lambda _: set()):
+        if election.reach and is_quorum(everyone - set(election.absent)):
+            election.absent = {}
         return "out of reach"
     # A node of Zab can still change its vote.
     if election.word != "round":

@@ -108,6 +108,23 @@ def test_heartbeats_reset_a_timeout_and_a_running_one_shows_when_it_is_due() -> 
     assert f"{due[0]:.0f} ms" in ax.get_title("left")
 
 
+def test_each_heartbeat_resets_a_timeout_or_is_marked_as_lost() -> None:
+    raft = el.Raft(2, election_timeout_ms=(900, 1000), heartbeat_interval_ms=50)
+    lossy = el.Network(one_way_delay_ms=10, loss_probability=0.3)
+    cluster = el.Cluster(raft, network=lossy, seed=1, initial_leader=1)
+    cluster.run(until=620)
+    ax = cluster.trace.plot_timeouts(ax=axes())
+    resets = [stroke[0, 0] for stroke in drawn(ax, "reset")[0].get_segments()]
+    lost = drawn(ax, "lost-loss")[0].get_offsets()[:, 0]
+    assert sorted([*resets, *lost]) == pytest.approx(range(60, 620, 50))
+
+
+def test_a_timeout_is_nearest_to_the_name_of_its_own_node() -> None:
+    ax = failover(el.Raft(3)).trace.plot_timeouts(ax=axes())
+    for path in drawn(ax, "time-left")[0].get_paths():
+        assert len({np.abs(ax.get_yticks() - y).argmin() for y in path.vertices[:, 1]}) == 1
+
+
 def test_a_slow_clock_makes_the_holders_lease_outlast_the_managers() -> None:
     slow = {1: el.Machine(clock_drift_ppm=-300_000)}
     trace = failover(el.Lease(2), "pause", initial_leader=1, machines=slow).trace
@@ -213,6 +230,17 @@ def test_each_way_to_lose_has_its_outcome() -> None:
     assert outcomes(cluster) == {"still open"}
     cluster.fire(2, "election")
     assert outcomes(cluster) == {"overtaken", "still open"}
+
+
+def test_one_absent_node_of_five_is_not_why_a_quorum_is_out_of_reach() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=3, initial_leader=5)
+    cluster.run(until=200)
+    cluster.partition([1, 2], [3, 4], [5])
+    cluster.run(until=1000)
+    first = elections(cluster.trace)[1]
+    assert (first.outcome, first.absent, first.reach) == ("out of reach", {}, 2)
+    assert "2" in texts(cluster.trace.plot_votes(ax=axes()), "reason")[0]
+    assert set(elections(minority(900).trace)[1].absent) == {3, 4, 5}
 
 
 def test_a_value_is_chosen_by_a_quorum_of_acceptances_in_one_ballot() -> None:
