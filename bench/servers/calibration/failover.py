@@ -30,8 +30,8 @@ def simulate_failovers(
 ) -> tuple[NDArray[np.float64], tuple[int, ...]]:
     """Simulates trials in which the leader crashes at a random time.
 
-    Returns the failover time of each trial in ms, and the increase of the epoch number in each failover
-    that finished. The failover time is infinite if a trial has no leader within 10 minutes.
+    Returns the failover time of each trial in ms, and the increase of the epoch number in each
+    failover that finished. The time is infinite if a trial has no leader within 10 minutes.
     """
 
     def play(run: int) -> dict[str, float]:

@@ -72,11 +72,11 @@ def median_failover(
     Args:
         protocol: The protocol.
         waits_ms: How long each run's first leader leads before it crashes.
-        limit_ms: How long to wait for a leader. A run that needs longer has an infinite failover time.
+        limit_ms: How long to wait for a leader. A run that needs longer counts as infinitely long.
 
     Returns:
-        The median failover time in ms, a run with about that failover time, and the time of its crash, which
-        is 0 if it had no leader to crash.
+        The median failover time in ms, a run with about that time, and the time of its crash,
+        which is 0 if it had no leader to crash.
     """
 
     def run(seed: int, *, record: bool) -> tuple[float, Cluster, float]:

@@ -45,9 +45,9 @@ def _judge_messages(answer: int) -> Judgement:
 @exercise("""
     9.2: el.Raft(5, heartbeat_interval_ms=..., election_timeout_ms=(..., ...))
 
-    Tune a five-node Raft cluster to meet three goals. Its median failover time over 40 crashes must be
-    at most 250 ms. Without faults, it must send at most 60 messages per second, and it must keep
-    the same leader for 20 s.
+    Tune a five-node Raft cluster to meet three goals. Its median failover time over 40 crashes
+    must be at most 250 ms. Without faults, it must send at most 60 messages per second, and it
+    must keep the same leader for 20 s.
 
     - each heartbeat interval costs four heartbeats and four replies. How long must the interval be?
     - make the shortest timeout longer than the heartbeat interval plus two message delays.

@@ -178,7 +178,7 @@ class Tradeoff:
         limit = float(f"{self.tolerated_per_month:.3g}")
         goal = f"{counted(limit, 'spurious election')} a month"
         if best := self.best:
-            what, unit = plot_text.statistic_of(self.measure, self.statistic, self.sweep.points)
+            what, unit = self._quantity()
             return (
                 f"The fastest acceptable setting is {self.label(best)}. Its {what} is "
                 f"{best.failover_ms.text(unit)}, and it stays within {goal}{_but(best)}."
@@ -249,11 +249,15 @@ class Tradeoff:
         setup = f"{plot_text.caption(self.sweep)}. Parentheses hold 95% confidence intervals."
         return [*found, setup, *self.notes]
 
+    def _quantity(self) -> tuple[str, str]:
+        """Returns the statistic of the failover in words, and its unit."""
+        return plot_text.statistic_of(self.measure, self.statistic, self.sweep.points)
+
     def _rows(self) -> list[tuple[str, ...]]:
         """Returns the table's cells, with the heading first."""
         columns = [[name, *cells] for name, cells in plot_text.value_columns(self.sweep).items()]
         columns += self.sweep._unswept_columns()
-        failover = plot_text.with_unit(*plot_text.statistic_of(self.measure, self.statistic, self.sweep.points))
+        failover = plot_text.with_unit(*self._quantity())
         columns.append([failover, *(cell(s.failover_ms, _milliseconds) for s in self.settings)])
         columns.append(["spurious a month", *map(self._rate_text, self.settings)])
         floor = negligible(self.tolerated_per_month)
@@ -298,7 +302,7 @@ class Tradeoff:
         from electionlab.plot.tradeoff import Mark, plot_tradeoff
 
         best, limit = self.best, self.tolerated_per_month
-        what, unit = plot_text.statistic_of(self.measure, self.statistic, self.sweep.points)
+        what, unit = self._quantity()
         title = f"No setting is {'shown to be ' if self._with_verdict(UNDECIDED) else ''}acceptable"
         if best:
             title = (

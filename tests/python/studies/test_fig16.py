@@ -127,7 +127,7 @@ def test_mean_failover_time_falls_with_more_random_or_shorter_timeouts(fitted: f
     assert scaled == sorted(scaled)
 
 
-def test_the_failover_times_of_one_timeout_range_depend_on_neither_threads_nor_other_ranges() -> None:
+def test_the_times_of_one_timeout_range_depend_on_neither_threads_nor_other_ranges() -> None:
     one = fig16.run(700, 3, ["150-155", "25-50"], threads=1)
     two = fig16.run(700, 3, ["25-50", "150-155"], threads=2)
     assert set(one.curves) == set(two.curves)

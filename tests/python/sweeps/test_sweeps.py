@@ -323,7 +323,7 @@ def test_a_livelocked_trial_ends_with_an_error() -> None:
 def test_each_experiment_has_its_documented_effect() -> None:
     late = raft({"experiment.at": [0.0, 0.9]}, trials=300)
     early_ms, late_ms = (late.estimate("detection_ms", "mean", point=k) for k in (0, 1))
-    # Timeouts start at the last heartbeat, so a crash 45 ms later shortens the failover time by 45 ms.
+    # Timeouts start at the last heartbeat, so a crash 45 ms later shortens the failover by 45 ms.
     assert early_ms.value - late_ms.value == pytest.approx(45, abs=8)
     assert (late.column("from_ms", point=1) == 95).all()
     spread = raft({"experiment.after_heartbeats": [0, 3]}, trials=200)

@@ -71,7 +71,6 @@ About ZkLock::about() {
                 "paused leader may act after its session has expired",
             .epochs = true,
             .max_nodes = 1000,
-            .candidate_word = "checking",
             .reply_timer = "silence",
             .uses_tcp = true,
             .workload = true,

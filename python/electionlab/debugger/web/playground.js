@@ -277,7 +277,8 @@ export class Playground {
         if (row.error) throw new Error(row.error);
         const outcome = !row.measured[0] ? "not measured"
             : row.censored[0] ? `unfinished after ${duration(horizon)}`
-                : `${fault ? "a failover time of" : "a leader after"} ${duration(row.agreed_ms[0])}`;
+                : `${fault ? "a failover time of" : "a leader after"} ` +
+                    duration(row.agreed_ms[0]);
         const title = `Trial ${trial}: ${outcome}${row.violated[0] ? ", and a broken rule" : ""}`;
         return this.sourceOf(title, { seed, trial }, (engine) => {
             if (!fault) return;

@@ -19,8 +19,8 @@ from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject,
 class Election:
     """The measurements of one run that has a cold start, an idle period and a failover.
 
-    A value is NaN if it does not apply, such as the failover time of a protocol that elects only once,
-    or the idle load of a cluster that never became idle.
+    A value is NaN if it does not apply, such as the failover time of a protocol that elects only
+    once, or the idle load of a cluster that never became idle.
 
     Attributes:
         first_ms: From the cold start until all agree.

@@ -13,7 +13,7 @@ from electionlab.sweeps.estimates import HORIZON, Estimate, Statistic, estimate
 if TYPE_CHECKING:
     import pandas as pd
 
-#: The estimate of a measure that does not apply, such as the failover time of a ring that elects once.
+#: The estimate of a measure that does not apply, such as a failover of a ring that elects once.
 NOT_APPLICABLE = Estimate(math.nan, math.nan, math.nan, 0, 0)
 
 _COLUMNS = (

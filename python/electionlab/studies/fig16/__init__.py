@@ -267,7 +267,7 @@ def run(
 
     def figure(found: Sweep) -> Fig16:
         # The sweep draws the crash from the sending of a heartbeat, but the model from its
-        # handling. The leader is silent in between, so the later crash only shortens each failover time
+        # handling. The leader is silent in between, so the later crash only shortens each failover
         # by this lag.
         lag_ms = sum(
             float(np.median(_core.draw_distribution(plain(delay), 10_001, 0)))
