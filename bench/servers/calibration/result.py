@@ -60,7 +60,9 @@ class Measured:
         except (KeyError, TypeError, ValueError, OverflowError) as error:
             raise ValueError(f"{shown(path)}: not a calibration: {shown(repr(error))}") from None
         if any(a.ndim != 1 or not np.isfinite(a).all() for a in arrays) or len(arrays[0]) < 2:
-            raise ValueError(f"{path}: not a calibration: failover times must be two numbers or more")
+            raise ValueError(
+                f"{path}: not a calibration: failover times must be two numbers or more"
+            )
         return Measured(name, fault, system, arrays[0], tuple(map(int, arrays[1])), arrays[2])
 
 

@@ -67,4 +67,6 @@ def _judge_raft(answer: Protocol) -> Judgement:
     if a_second > _MAX_MESSAGES_PER_S:
         why = f"the cluster sends {a_second:.0f} messages per second, which is too many."
         return wrong(why, quiet, messages=_HEARTBEATS, end_ms=500)
-    return right(f"the median failover time is {back:.0f} ms, at {a_second:.0f} messages per second.")
+    return right(
+        f"the median failover time is {back:.0f} ms, at {a_second:.0f} messages per second."
+    )

@@ -157,7 +157,9 @@ def scenes_of(
         moment = f"{caption}, at {now:.1f} ms"
         if step := trace._step_at(now):
             moment += f", event {step}"
-        yield Scene(node_map, services, *words, moment, tuple(nodes), messages, cut, next(diagnoses))
+        yield Scene(
+            node_map, services, *words, moment, tuple(nodes), messages, cut, next(diagnoses)
+        )
 
 
 def _quorum_text(cluster: Cluster, nodes: Sequence[Node]) -> str:

@@ -121,7 +121,9 @@ def plot_timeouts(
     draw_cuts(ax, lanes)
     draw_split_brain(ax, lanes)
     slopes = _Slopes(ax, lanes, found, longest)
-    entries = slopes.draw_shades() + slopes.draw_resets() + slopes.draw_losses() + slopes.draw_ends()
+    entries = (
+        slopes.draw_shades() + slopes.draw_resets() + slopes.draw_losses() + slopes.draw_ends()
+    )
     room = room_of(ax)
     slopes.write_labels(room)
     write_names(room, names)
@@ -129,6 +131,12 @@ def plot_timeouts(
     lower_legend(ax)
     write_headline(ax, lanes, title=_headline(lanes, found) if title is None else title)
     return ax
+
+
+def _commonest(names: Iterable[str]) -> str:
+    """Returns a text such as "Heartbeat or VoteRequest", or "Heartbeat or others" for more."""
+    said = [name for name, _ in collections.Counter(names).most_common()]
+    return listed(said if len(said) <= 2 else [said[0], "others"], "or")
 
 
 def _right_end(lanes: Lanes, found: Sequence[Timeout]) -> float:
@@ -188,13 +196,11 @@ class _Slopes:
         lines = LineCollection(strokes, colors=style.SOFT_INK, linewidths=width, gid="reset")
         self.ax.add_collection(lines, autolim=False)
         kinds, names = trace._columns["message_kind"], trace.message_kinds
-        causes = collections.Counter(
+        causes = (
             style.plain(names[kinds[t.reset_by]]) if t.reset_by >= 0 else "the node" for t in resets
         )
-        said = [cause for cause, _ in causes.most_common()]
-        text = listed(said if len(said) <= 2 else [said[0], "others"], "or")
         key = Line2D([], [], color=style.SOFT_INK, linestyle="", marker="|", markersize=9)
-        return [(key, f"reset by {text}")] if resets else []
+        return [(key, f"reset by {_commonest(causes)}")] if resets else []
 
     def draw_losses(self) -> Entries:
         """Marks where a lost message would have arrived, if its kind resets a running timeout."""
@@ -217,7 +223,7 @@ class _Slopes:
         x, y = zip(*places, strict=True)
         crosses = self.ax.scatter(x, y, s=24, marker="x", color=style.NO, lw=1.3, zorder=5)
         crosses.set_gid("lost-loss")
-        return [(crosses, f"lost {names[0] if len(set(names)) == 1 else 'message'}")]
+        return [(crosses, f"lost {_commonest(names)}")]
 
     def draw_ends(self) -> Entries:
         """Marks the expiries, and continues the running timeouts beyond the end of the run."""

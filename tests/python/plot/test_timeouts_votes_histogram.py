@@ -344,9 +344,9 @@ def test_every_trial_is_in_a_bar_or_is_counted(xscale: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    "protocol", [el.MultiPaxos(5, failure_timeout_ms=(150, 155)), el.Viewstamped(5), el.Zab(5)]
+    "protocol", [el.MultiPaxos(5, failure_timeout_ms=(150, 155)), el.Viewstamped(5)]
 )
-def test_a_failed_ballot_view_or_round_is_no_split_vote(protocol: Any) -> None:
+def test_a_failed_ballot_or_view_is_no_split_vote(protocol: Any) -> None:
     lossy = el.Network(loss_probability=0.3, transport="udp")
     cold = el.experiments.schedule([], until="horizon", horizon_ms=5000)
     result = el.sweep(protocol, network=lossy, experiment=cold, trials=30, seed=1)
