@@ -9,7 +9,7 @@ import matplotlib.pyplot as plt
 import pytest
 
 import electionlab as el
-from tests.docs.student import is_empty, notebook
+from tests.docs.student import Outcome, is_empty, notebook
 
 each_notebook = pytest.mark.parametrize("number", range(10))
 
@@ -126,6 +126,51 @@ def test_split_votes_and_spurious_elections_are_as_frequent_as_predicted() -> No
     assert [values["election_timeout_ms"] for values in best] == [(1600, 1900), (800, 1100)]
 
 
+@pytest.mark.parametrize("delay", [1, 10])
+def test_thirty_delays_keep_split_votes_out_of_the_p99_and_fifteen_do_not(delay: int) -> None:
+    over = {"election_timeout_ms": [(200, 200 + width * delay) for width in (15, 30)]}
+    network = el.Network(one_way_delay_ms=delay)
+    result = el.sweep(el.Raft(5), over, network=network, trials=10_000, seed=1)
+    narrow, wide = result.estimates("split_votes", "share")
+    assert wide.high < 0.01 < narrow.low
+    narrow, wide = result.estimates("agreed_ms", "p99")
+    assert wide.high < narrow.low
+
+
+@pytest.mark.filterwarnings("ignore:.*election_timeout_ms")
+def test_equal_timeouts_draw_a_few_terms_that_nobody_wins() -> None:
+    outcome = notebook(3).changed("replace_leader(150, 160", "replace_leader(150, 150")
+    assert outcome.hurried.node(2).term < 20
+    assert "nobody" in outcome.titles[0]
+
+
+def rerun(number: int, old: str, new: str, last: str) -> Outcome:
+    """Changes a notebook, and runs it without its pictures up to the cell that has ``last``."""
+    book = notebook(number)
+    end = next(index for index, code in enumerate(book.code) if last in code)
+    cells = [re.sub(r".*\.(plot|sliders).*", "", code) for code in book.code[: end + 1]]
+    assert old in "".join(cells)
+    return book.run([code.replace(old, new) for code in cells], {})
+
+
+def test_a_longer_lease_does_not_cure_a_slow_clock() -> None:
+    book = rerun(7, "lease_ttl_ms=1000", "lease_ttl_ms=3000", "def overstay_ms")
+    assert 730 <= book.overlap <= 740  # 3000 / 0.8 - 3000, less 10 to 20 ms
+    assert 10 <= book.ours - book.real <= 20
+
+
+def test_the_predictions_about_duels_hold_on_a_slower_network() -> None:
+    book = rerun(5, "delay = 10", "delay = 25", "longest = 40")
+    for backoff_ms in range(51):
+        assert book.ends_duel(backoff_ms) == bool(book.back_off(backoff_ms)[1].leader)
+    assert book.slow == pytest.approx(25 / 40, abs=0.04)
+
+
+def test_a_crash_wakes_a_member_also_with_a_longer_session() -> None:
+    longer = "poll_interval_ms=0, session_timeout_ms=3000"
+    assert rerun(6, "poll_interval_ms=0", longer, "woken").woken == 1
+
+
 def test_only_intersecting_quorums_refuse_a_second_leader() -> None:
     changed, book = notebook(4).suggested, notebook(4).after()
     for size in range(2, 7):
@@ -141,7 +186,7 @@ def test_only_intersecting_quorums_refuse_a_second_leader() -> None:
 
 
 def test_a_value_is_chosen_only_by_a_majority_in_the_same_ballot() -> None:
-    duel = notebook(5).after("until=80").cluster
+    duel = notebook(5).after("until=8 * delay").cluster
     accepted = [duel.shown_values(node)["accepted"].split(" in ") for node in (1, 2)]
     values, ballots = map(set, zip(*accepted, strict=True))
     assert (values, len(ballots), duel.leader) == ({"2"}, 2, None)
