@@ -131,9 +131,9 @@ def test_thirty_delays_keep_split_votes_out_of_the_p99_and_fifteen_do_not(delay:
     over = {"election_timeout_ms": [(200, 200 + width * delay) for width in (15, 30)]}
     network = el.Network(one_way_delay_ms=delay)
     result = el.sweep(el.Raft(5), over, network=network, trials=10_000, seed=1)
-    narrow, wide = result.estimates("split_votes", "share")
+    narrow, wide = (result.estimate("split_votes", "share", point=k) for k in (0, 1))
     assert wide.high < 0.01 < narrow.low
-    narrow, wide = result.estimates("agreed_ms", "p99")
+    narrow, wide = (result.estimate("agreed_ms", "p99", point=k) for k in (0, 1))
     assert wide.high < narrow.low
 
 
