@@ -199,9 +199,10 @@ class Watch:
             self._report(protocol)
             return handler(*arguments)
         if self._attributes is not protocol.__dict__:  # the first call, or a shallow copy
-            self._attributes = protocol.__dict__
             self._names_generator = any(map(_is_global_generator, used_by(protocol)))
             self._take_snapshot(protocol)
+            # This comes last, so that another thread never skips this block without a snapshot.
+            self._attributes = protocol.__dict__
         self._calls = calls = self._calls + 1
         thorough = calls <= _FIRST_CALLS or calls % _PERIOD == 0
         if self._snapshot.is_stale(thorough):  # the user's script may change what it likes
