@@ -109,7 +109,6 @@ class PythonRaft(el.UserProtocol):
     timers = ("election", "heartbeat")
     epochs = True
     majority = True
-    votes_can_split = True
 
     def disk(self, node: int) -> dict[str, Any]:
         return {"current_term": 0, "voted_for": 0, "last_log": {"term": 0, "index": 0}}

@@ -37,7 +37,6 @@ class YourRaft(UserProtocol):
     messages = ("VoteRequest", "VoteReply")
     timers = ("election",)
     majority = True
-    votes_can_split = True
 
     def __init__(self, handler: Callable[[Node, int, int], bool]) -> None:
         self.message_labels = {"VoteRequest": "vote? {term}", "VoteReply": "{answer}"}

@@ -67,7 +67,7 @@ class Program(UserProtocol):
     )  # fmt: skip
     timers = ("wake-up",)
     commands = ("Propose", "Wait")
-    epochs = majority = votes_can_split = True
+    epochs = majority = True
     epoch_word = "term"
     untolerated = ("lost disk",)
     agrees_within_ms = 10_000.0
