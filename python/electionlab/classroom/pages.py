@@ -249,7 +249,7 @@ def _render_notebook(notebook: Path, following: Path | None) -> str:
             continue
         outputs = [_render_output(output) for output in cell["outputs"]]
         if "widget" in cell["metadata"].get("tags", []):
-            outputs[-2:] = [outputs[-1], _STILL_CAPTION]  # the saved caption says "run this cell"
+            outputs[-2] = _STILL_CAPTION  # the saved caption says "run this cell"
         shown = "".join(outputs).replace("<pre>", '<pre tabindex="0">')
         parts += [_render(source, f"```python\n{text}\n```"), f'<div class="output">{shown}</div>']
     if following:

@@ -279,7 +279,7 @@ def partition() -> Story:
         ("A client asks both leaders. Each one must first hear from a majority.", asked),
         (
             f"Node {new} hears from a majority, so it answers. "
-            f"Node {old} does not, so it must not answer.",
+            f"Node {old} does not, and must not answer.",
             answer["step"],
         ),
         (f"The network heals, so node {old} can hear of term 2.", healed),
