@@ -297,8 +297,8 @@ def _is_recipe(header: Mapping[str, Any]) -> bool:
 def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
     """Reads a CSV file with a student's name and seed on each line.
 
-    Fields are separated by commas, semicolons or tabs. A header and any further columns are
-    ignored.
+    Fields are separated by commas, semicolons or tabs. The name is the first field. The seed is
+    the second, unless a header calls another column "seed". Other columns are ignored.
 
     Raises:
         ValueError: It is not such a file; the message names the line.
@@ -309,8 +309,11 @@ def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
         lines = untrusted.read_text(path).decode().split("\n")
         mark = next((mark for mark in "\t;," if mark in lines[0]), ",")
         seeds: dict[str, int] = {}
+        column = 1
         for number, row in enumerate(csv.reader(lines, delimiter=mark, strict=True), start=1):
-            cells = [cell.strip() for cell in row[:2]]
+            if number == 1 and "seed" in (header := list(map(_normalised, row)))[1:]:
+                column = header.index("seed", 1)
+            cells = [cell.strip() for cell in row[:1] + row[column : column + 1]]
             if not any(cells) or (number == 1 and not cells[-1].isdecimal()):
                 continue
             if len(cells) < 2 or not re.fullmatch("[0-9]{1,18}", cells[1]):
@@ -318,6 +321,8 @@ def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
             if cells[0] in seeds:
                 raise ValueError(f"line {number}: {cells[0]!r} already has a seed")
             seeds[cells[0]] = int(cells[1])
+    except untrusted.UntrustedFileError as error:
+        raise ValueError(f'{source}: {error}; in Excel, save it as "CSV UTF-8"') from None
     except (ValueError, csv.Error) as error:
         raise ValueError(f"{source}: {shown(error)}") from None
     if not seeds:
@@ -359,8 +364,12 @@ class _ClassList:
         self._by_name = {_normalised(name): name for name in seeds}
         self._by_letters: dict[str, set[str]] = {}
         for name in seeds:
-            if not re.fullmatch(r"\d\d?", name):  # "week 1" does not name student 1
-                self._by_letters.setdefault("".join(_words(name)), set()).add(name)
+            if re.fullmatch(r"\d\d?", name):  # "week 1" does not name student 1
+                continue
+            # The family name may come first or last, and an e-mail address may lose its domain.
+            words = _words(name.partition("@")[0])
+            for k in range(len(words)):
+                self._by_letters.setdefault("".join(words[k:] + words[:k]), set()).add(name)
 
     def named_in(self, names: Sequence[str]) -> list[str]:
         """Returns the students that the parts of a path fit. Several mean that it is ambiguous."""

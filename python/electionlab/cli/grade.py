@@ -55,7 +55,7 @@ def grade(
     ] = None,
     as_json: AsJson = False,
     csv: CsvFile = None,
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print only the table.")] = False,
+    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print only the summary.")] = False,
 ) -> None:
     """Grade the runs that students submit.
 
@@ -133,23 +133,22 @@ def _print_grades(task: Task, grades: Grades, quiet: bool) -> None:
         for item in grades:
             echo(f"{item}\n")
     rows = with_missing_students(grades)
+    unknown = [item for item in grades if item.criteria[0].name == "name"]
     width = max(len(item.who) for item in rows)
     for item in rows:
         missing = ", ".join(c.name for c in item.criteria if not c.met)
         note = f"  missing: {missing}" if missing else ""
         note += f"  hint: {item.hint}" if item.hint and quiet else ""
-        verdict = "passed" if item.passed else "not passed"
-        echo(f"{item.who:<{width}}  {verdict:<10}  {item.points:4.0%}{note}")
-    passed = sum(item.passed for item in grades)
-    echo(f"{passed} of {len(rows)} passed")
+        verdict = f"{'passed' if item.passed else 'not passed':<10}  {item.points:4.0%}"
+        echo(f"{item.who:<{width}}  {'not graded' if item in unknown else verdict:<16}{note}")
+    students = {item.who for item in rows if item not in unknown}
+    echo(f"{len({item.who for item in rows if item.passed})} of {len(students)} passed")
     for name in grades.left_out:
         echo(f"left out: {name}")
-    for item in grades:
-        for criterion in item.criteria:
-            if criterion.name == "name":
-                echo(f"not graded, because of its name: {item.file}: {criterion.said}")
+    for item in unknown:
+        echo(f"not graded, because of its name: {item.file}: {item.criteria[0].said}")
     for name in grades.nothing_from:
-        echo(f"no file from: {name}")
+        echo(f"no trace from: {name}")
 
 
 def _list_tasks(as_json: bool) -> None:

@@ -533,7 +533,7 @@ def test_a_submission_must_use_the_seed_assigned_to_its_student(tmp_path: Path) 
     said = call(folder, "-t", "two_leaders", "--seeds", seeds, code=1).stdout
     assert "NO  seed: 101; it must be 102" in said
     assert "NO  name: it is not in the list of seeds" in said
-    assert "2 of 5 passed" in said
+    assert "2 of 4 passed" in said
     table = el.classroom.grades_frame(grades).set_index("who")
     assert table.points.to_dict() == {"Jörg": 1, "Ann": 1, "bob": 0, "eve": 0, "zoe": 0}
     assert (table.file["Ann"], table.file["zoe"]) == (str(folder / "ann.jsonl"), "")
@@ -542,7 +542,7 @@ def test_a_submission_must_use_the_seed_assigned_to_its_student(tmp_path: Path) 
 
 
 STUDENTS = ("ann", "ann1", "bob", "ray", "Ann Lee", "Seán O'Brien", "Wu, Li", "team-2", "1", "815")
-CLASS = {name: seed for seed, name in enumerate((*STUDENTS, "李雷"), 101)}
+CLASS = {name: seed for seed, name in enumerate((*STUDENTS, "李雷", "kim@example.org"), 101)}
 
 
 def _hand_in(folder: Path, name: str, student: str) -> None:
@@ -565,11 +565,15 @@ def _hand_in(folder: Path, name: str, student: str) -> None:
         ("李雷 (1).jsonl", "李雷"),
         ("week 1/ann.jsonl", "ann"),
         # Canvas
-        ("leeann_4711_815_ann.jsonl", "ann"),
+        ("fordann_4711_815_ann.jsonl", "ann"),
         ("leeann_LATE_4711_815_Ann+Lee+%281%29-1.jsonl", "Ann Lee"),
-        ("leeann_4711_815_team-2-1.jsonl", "team-2"),
+        ("fordann_4711_815_team-2-1.jsonl", "team-2"),
         ("wuli_4711_815_two_leaders.jsonl", "Wu, Li"),
+        ("obriensean_4711_815_run.jsonl", "Seán O'Brien"),
+        # Blackboard
+        ("Homework 1_kim_attempt_2026-12-30-10-00-00_run.jsonl", "kim@example.org"),
         # Moodle, with and without folders
+        ("Li Wu_815_assignsubmission_file/run.jsonl", "Wu, Li"),
         ("Bob Ray_815_assignsubmission_file_/bob.jsonl", "bob"),
         ("Bob Ray_815_assignsubmission_file_bob (1).jsonl", "bob"),
         ("Sean OBrien_815_assignsubmission_file/run.jsonl", "Seán O'Brien"),
@@ -583,7 +587,13 @@ def test_a_renamed_file_keeps_its_points(name: str, student: str, tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    "name", ["ann and bob.jsonl", "Bob Smith_7_assignsubmission_file/ann.jsonl", "joanna.jsonl"]
+    "name",
+    [
+        "ann and bob.jsonl",
+        "Bob Smith_7_assignsubmission_file/ann.jsonl",
+        "wuli_4711_815_ann.jsonl",
+        "joanna.jsonl",
+    ],
 )
 def test_an_ambiguous_or_unknown_name_is_not_guessed(name: str, tmp_path: Path) -> None:
     _hand_in(tmp_path, name, "ann")
@@ -630,6 +640,12 @@ def test_a_malformed_list_of_seeds_is_refused(text: str, said: str, tmp_path: Pa
     path.write_text(text, encoding="utf-8")
     with pytest.raises(ValueError, match=said):
         el.classroom.grade(tmp_path, "two_leaders", seeds=path)
+
+
+def test_the_header_says_which_column_has_the_seeds(tmp_path: Path) -> None:
+    (tmp_path / "class.csv").write_text("Name,ID,Seed\nann,2026001,101\n", encoding="utf-8")
+    _hand_in(tmp_path, "ann.jsonl", "ann")
+    assert el.classroom.grade(tmp_path, "two_leaders", seeds=tmp_path / "class.csv")[0].passed
 
 
 def call(*arguments: str | Path, code: int) -> Result:
