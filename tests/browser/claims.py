@@ -172,6 +172,8 @@ CLAIMS: dict[str, Callable[..., Any]] = {
     r", (\d+) ms after the crash": crash_was_ago,
     r"^Not every node follows node (\d) now\.": lambda e, n: not e.all_follow(n),
     r"^Node (\d) steps down\.": lambda e, n: n in e.before.leaders and n not in e.leaders,
+    r"^Nodes? (.*) steps? down to take part in another election\.":
+        lambda e, who: set(e.ids(str(who))) & set(e.before.leaders) & set(e.candidates),
     r"^Nodes (.*) step down\.": lambda e, who: set(e.ids(who)) & set(e.before.leaders),
     r"^No more heartbeats come from node (\d), so the others' timeouts run out\.":
         lambda e, n: e.live and not e.leaders and n not in e.live

@@ -136,3 +136,15 @@ def test_the_menu_of_stories_keeps_the_keys_only_if_the_keyboard_opened_it(
         menu.select_option(index=3)
         expect_text(page, "h2", "split vote")
         expect(menu).to_be_focused()
+
+
+def test_the_playground_obeys_the_keys_at_once_and_after_its_menu(kit: Path, browser: Any) -> None:
+    with Watched(browser, reduced_motion="reduce") as watched:
+        page = watched.page
+        page.goto((kit / "students/playground.html").as_uri())
+        expect(page.locator(".el-simple")).to_be_focused()
+        menu = page.get_by_label("Protocol", exact=True)
+        menu.dispatch_event("pointerdown")
+        menu.select_option("bully")
+        expect_text(page, ".el-words h2", re.compile("bully", re.IGNORECASE))
+        expect(page.locator(".el-simple")).to_be_focused()

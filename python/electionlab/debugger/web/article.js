@@ -175,7 +175,7 @@ function drawLanes(svg, run, width) {
         const { role, epoch } = period.node, term = about.epoch_word === "term" && `term ${epoch}`;
         const texts = { down: ["crashed"], paused: ["paused"],
             leader: term ? [`leads ${term}`, "leads"] : ["leads"],
-            candidate: term ? [`candidate in ${term}`, term] : ["candidate"] }[role];
+            candidate: term ? [`candidate in ${term}`, term] : [about.roleName(role)] }[role];
         return texts && bar(n, period, role, ...texts);
     });
     const holders = (n) => run.periods(n, (node) => node.leader)

@@ -24,32 +24,34 @@ export class Frame {
         this.watchTheme = new MutationObserver(this.onTheme);
         this.watchTheme.observe(document.body, { attributeFilter: ["data-jp-theme-light"] });
         this.applyTheme();
+        this.returnFocusAfterClicks();
+    }
+
+    // After a click on a button or in a menu, the space bar must pause, and not repeat that click.
+    // A reader who came by keyboard keeps the focus.
+    returnFocusAfterClicks() {
+        const { root } = this, focus = () => this.view?.root.focus({ preventScroll: true });
+        root.addEventListener("click", ({ detail, target }) => {
+            const button = target.closest("button:focus, [role=button]:focus");
+            if (detail && button && !button.closest("[role=dialog]")) focus();
+        });
+        let menu = null;
+        root.addEventListener("pointerdown", ({ target }) => { menu = target.closest("select"); });
+        root.addEventListener("keyup", ({ key }) => { if (key === "Tab") menu = null; });
+        root.addEventListener("change", ({ target }) => {
+            if (target === menu) focus();
+            menu = null;
+        });
     }
 
     async open(view, chapter = 0, moment = undefined) {
         this.view?.close();
         const inner = make("div", { class: `el-${view}`, tabindex: -1 });
-        // After a click with the mouse, the space bar must pause, and not repeat that click.
-        inner.addEventListener("click", ({ detail, target }) => {
-            const button = target.closest("button:focus, [role=button]:focus");
-            if (detail && button && !button.closest("[role=dialog]")) {
-                inner.focus({ preventScroll: true });
-            }
-        });
-        // The same holds for a menu, but a reader who came by keyboard is still choosing.
-        let clicked = null;
-        inner.addEventListener("pointerdown", ({ target }) => {
-            clicked = target.closest("select");
-        });
-        inner.addEventListener("focusout", ({ target }) => {
-            if (target === clicked) clicked = null;
-        });
-        inner.addEventListener("change", ({ target }) => {
-            if (target === clicked) inner.focus({ preventScroll: true });
-        });
         if (this.height) inner.style.setProperty("--el-height", `${this.height[view]}px`);
         // Keys work right away in a page of its own, and keep working when the view changes.
-        const focus = this.fillsPage || this.stage.contains(document.activeElement);
+        const { activeElement: active, body } = document;
+        const alone = this.root.id === "debugger" && top === self;
+        const focus = (alone && active === body) || this.stage.contains(active);
         clear(this.stage, inner);
         if (focus) inner.focus({ preventScroll: true });
         this.view = view === "full" ? new Page(inner, this.chapters[chapter].source, this)

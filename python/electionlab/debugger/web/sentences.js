@@ -386,7 +386,9 @@ function tellEvent(run, narrator) {
     }
     for (const n of falls) {
         if (run.unnamed.delete(n) && !agreed) continue;
-        tell(run.mergeable(n, "steps down.", "step down."),
+        const joins = after.nodes[n].role === "candidate" && run.about.quorum_kind === "none";
+        const why = joins ? " to take part in another election." : ".";
+        tell(run.mergeable(n, `steps down${why}`, `step down${why}`),
             (state) => state.nodes[n].role !== "leader");
     }
     for (const { invariant } of rows.filter(({ kind }) => kind === "violation")) {

@@ -574,7 +574,7 @@ export class SimpleView {
             const bar = make("div", { class: "el-stint", "data-role": role }, make("span", {}));
             Object.assign(bar.style, { left: `${100 * left}%`, width: `${100 * (right - left)}%`,
                 top: `${y(n, 0.12)}px`, height: `${0.88 * high}px` });
-            return { bar, left, right, word: hasWords ? STATUS[role] : "" };
+            return { bar, left, right, word: hasWords ? this.about.roleName(STATUS[role]) : "" };
         }));
         const timeouts = lanes.map((n) => put(
             drawTimeouts(animation.timeoutsOf(n), x, y(n, 1), 0.88 * high, animation.steps),
