@@ -245,7 +245,7 @@ def _grade_file(file: _SubmittedFile, task: Task, students: _ClassList | None) -
         said = fits if owners else "it is not in the list of seeds"
         return judged(Criterion("name", False, f"{said}; give the file its student's name"))
     seed = None if students is None else students.seeds[owners[0]]
-    if os.path.islink(file.path):
+    if os.path.islink(file.path) and os.path.isfile(file.path):
         return refused("it is a link, which could lead to somebody else's file")
     try:
         trace = read_trace_file(file.path)

@@ -184,7 +184,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("c.node(1).is_leader", AttributeError, "'role'"),
     ("c.node(1).votedFor", AttributeError, "'voted_for'"),
     ("c.run_until_leader().id", AttributeError, "'node'"),
-    ("c.crash(1); c.crash(2); c.crash(5); c.run_until_leader().node", AttributeError, "quorum"),
+    ("c.crash(1); c.crash(2); c.crash(5); c.run_until_leader().node", AttributeError, "needs 3"),
     ("c.trace.to_pandas()", AttributeError, "'to_frame'"),
     ("c.trace.to_csv('a.csv')", AttributeError, "to_frame().to_csv"),
     ("el.Raft(5).run()", AttributeError, "Cluster(protocol).run"),
