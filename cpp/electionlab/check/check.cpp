@@ -250,13 +250,10 @@ EL_SMALL std::string joined_groups(const Value& value, const char* separator) {
 
 EL_SMALL std::string event_in_words(const Value& step) {
     const auto named = [](const Value& label) { return "node " + unquoted(label); };
-    const auto with_fields = [](const Value& name, const Value& fields) {
-        return unquoted(name) + (fields.keys().empty() ? "" : "(" + in_words(fields) + ")");
-    };
     const Value& message = step["message"];
     const std::string node = named(step["node"]), to = named(message["receiver"]);
-    const std::string sent =
-        with_fields(message["kind"], message["fields"]) + " from " + named(message["sender"]);
+    const std::string sent = with_fields(unquoted(message["kind"]), message["fields"]) + " from " +
+                             named(message["sender"]);
     switch (value_named<StepKind>("step", unquoted(step["step"]))) {
         case StepKind::deliver:
             return to + " receives " + sent;
@@ -287,7 +284,8 @@ EL_SMALL std::string event_in_words(const Value& step) {
         case StepKind::heal:
             return "the network heals";
         case StepKind::command:
-            return node + " gets the command " + with_fields(step["command"], step["fields"]);
+            return node + " gets the command " +
+                   with_fields(unquoted(step["command"]), step["fields"]);
         case StepKind::tick:
             return "time passes";
         case StepKind::start:

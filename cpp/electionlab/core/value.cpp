@@ -187,6 +187,15 @@ std::string in_words(const Value& dict) {
     return out;
 }
 
+std::string with_fields(const std::string& name, const Value& fields) {
+    for (const std::string& key : fields.keys()) {
+        if (!fields[key].is_null()) {
+            return name + "(" + in_words(fields) + ")";
+        }
+    }
+    return name;
+}
+
 Reader::Reader(const Value& source, std::string what) : source_(&source), what_(std::move(what)) {
     if (source.get_if<Value::Dict>() == nullptr) {
         invalid(what_, show(source), "must be a dictionary of named values");

@@ -107,6 +107,10 @@ class Reader {
 /// ballot becomes "2.1".
 std::string in_words(const Value& dict);
 
+/// Formats a message or a command, such as "RequestVote(term 3)". If none of its fields has a
+/// value, the result is only the name.
+std::string with_fields(const std::string& name, const Value& fields);
+
 /// Formats a value for an error message. Example results are "3", "'text'" and "[1, 2]".
 std::string show(const Value& value);
 

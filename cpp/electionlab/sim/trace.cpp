@@ -162,8 +162,7 @@ EL_SMALL Value::Dict arguments_of(const Value& action) {
 
 EL_SMALL std::string arguments_in_words(ActionKind kind, const Value& action) {
     if (const auto* command = action["command"].get_if<std::string>()) {
-        const Value& fields = action["fields"];
-        return *command + (fields.keys().empty() ? "" : "(" + in_words(fields) + ")");
+        return with_fields(*command, action["fields"]);
     }
     if (kind == ActionKind::set_options && !action.is_null()) {
         return in_words(action["options"]);
@@ -233,15 +232,11 @@ std::string Trace::line(const TraceRow& row) const {
 std::string Trace::sentence(const TraceRow& row) const {
     const std::string who = row.node == no_node ? "cluster" : "node " + labels_.text(row.node);
     const auto describe_message = [&] {
-        std::string out =
+        const std::string name =
             row.message_kind < 0
                 ? "a message"
                 : description_->messages[static_cast<std::size_t>(row.message_kind)].name;
-        const Value fields = labels_.labelled(message_of(row));
-        if (const auto* dict = fields.get_if<Value::Dict>(); dict != nullptr && !dict->empty()) {
-            out += "(" + in_words(fields) + ")";
-        }
-        return out;
+        return with_fields(name, labels_.labelled(message_of(row)));
     };
     const std::string sender = "node " + labels_.text(row.peer);
     const auto its_timer = [&] {
