@@ -24,7 +24,9 @@ def compare(
     protocols: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="[PROTOCOL]...", help="The protocols or presets. Default: all protocols."
+            metavar="[PROTOCOL]...",
+            help="The protocols or presets, or all for every protocol. Default: the six families "
+            "(bully, ring, raft, multi_paxos, ZooKeeper's zab and zk_recipe, and lease).",
         ),
     ] = None,
     *,
@@ -45,16 +47,19 @@ def compare(
 
     These are uniqueness, liveness, fault tolerance, performance and stability. All protocols get
     the same network and the same timeout, or the output says how they differ.
-    docs/protocols/compare.md defines every metric.
+    docs/protocols/compare.md defines every metric. With --plot, --csv or --json, the command also
+    measures other cluster sizes, so it takes about three times as long.
 
     \b
     Examples:
       electionlab compare
+      electionlab compare all
       electionlab compare raft bully --runs 20 --plot trade-offs.png --csv figures.csv
       electionlab compare etcd zookeeper kubernetes --timeout 10s
     """  # noqa: D301
     check_output_files(plot=plot, csv=csv)
     settings |= {"seed": seed, "threads": threads, "progress": False if quiet else None}
+    settings["lazy"] = not (plot or csv or as_json)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", UsageWarning)  # the output begins with the differences
         result, interrupted = until_ctrl_c(
@@ -62,7 +67,7 @@ def compare(
         )
     write_table(csv, result.to_frame)
     if plot is not None:
-        save_plot(lambda: result.plot()[0], plot)
+        save_plot(result.plot, plot)
     if as_json:
         figures = result.to_frame().to_dict("records")
         print_json({"differences": result.differences, "seed": seed, "figures": figures})

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import pickle
 import re
 from typing import Any
 
@@ -354,7 +355,7 @@ def test_differences_stand_in_a_warning_above_the_table_and_in_the_charts() -> N
     assert [str(each.message) for each in caught] == list(found.differences.values())
     for text in (str(found), found._repr_html_()):
         assert text.index("50000") < text.index("uniqueness")
-    for ax in found.plot():
+    for ax in found.plot().figure.axes:
         assert "timeouts" in ax.get_title(loc="left")
         assert len(ax.get_yticklabels()) == 2
     plt.close("all")
@@ -505,12 +506,13 @@ def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) 
     familiar = three.familiar()
     assert list(familiar.index) == ["bully", "raft"]
     assert FAMILIAR["raft"] == ("medium", "strong", "medium")
+    assert list(familiar["claimed complexity (not measured)"]) == ["low", "medium"]
     assert familiar.loc["bully", "runs with two leaders in one epoch"] == "no epochs"
     assert familiar.loc["raft", "runs with two leaders in one epoch"] == "0 % [0, 16.1]"
     assert str(three.orders["bully"]).endswith(" n^2")
     for name in familiar.index:
         for column, metric, fault, unit in (
-            ("messages per failover", "failover_messages", "", 1),
+            ("extra messages per failover", "failover_messages", "", 1),
             ("time with two leaders in partitions", "time_with_two_leaders", "partition", 100),
             ("median failover time, ms", "failover_ms_p50", "", 1),
         ):
@@ -538,7 +540,7 @@ def test_a_comparison_accepts_another_cluster_size() -> None:
 def test_the_plot_shows_every_protocol(three: Comparison) -> None:
     import matplotlib.pyplot as plt
 
-    axes = three.plot()
+    axes = three.plot().figure.axes
     split, failover, cost = ([label.get_text() for label in ax.get_yticklabels()] for ax in axes)
     assert set(split) == set(failover) == set(filter(three.fails_over, three.protocols))
     assert set(cost) == set(three.protocols)
@@ -584,7 +586,7 @@ def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> 
 def test_a_lower_bound_never_wins_a_ranking(stuck: Comparison) -> None:
     import matplotlib.pyplot as plt
 
-    _, failover, cost = stuck.plot()
+    _, failover, cost = stuck.plot().figure.axes
     for ax in (failover, cost):
         assert ax.get_yticklabels()[0].get_text() == stuck.protocols[0]
         assert sum("7 of 7" in t.get_text() and "> " in t.get_text() for t in ax.texts) == 2
@@ -680,14 +682,46 @@ def test_under_the_same_crashes_the_faster_protocol_is_down_less() -> None:
     assert "120 s" in result.heading
 
 
-def test_a_fault_that_includes_partitions_is_labelled_so(three: Comparison) -> None:
-    ax = three.plot(ax=list(Figure().subplots(3)))[0]
+def test_the_plain_comparison_has_the_six_families_and_all_has_every_protocol() -> None:
+    def names(given: Any) -> list[str]:
+        return [subject.label for subject in read_subjects(given, None, None)]
+
+    assert names(None) == ["bully", "ring", "raft", "multi_paxos", "zab", "zk_recipe", "lease"]
+    assert names("all") == names(["all"]) == list(el.protocols.PROTOCOLS)
+
+
+@pytest.mark.slow
+def test_other_sizes_are_measured_only_on_demand_and_change_no_number(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    sizes = set()
+
+    def spy(subject: Any, nodes: int, *rest: Any) -> Any:
+        sizes.add(nodes)
+        return measure_election(subject, nodes, *rest)
+
+    monkeypatch.setattr("electionlab.studies.comparison.runner.measure_election", spy)
+    lazy = compare(["bully", "lease"], **FEW)
+    printed = str(lazy), str(lazy.familiar()), lazy.verdict("lease", "pause")
+    assert sizes == {5}
+    copy = pickle.loads(pickle.dumps(lazy))
+    assert lazy.orders["bully"].order == "n^2"
+    assert sizes == set(SIZES)
+    eager = compare(["bully", "lease"], lazy=False, **FEW)
+    assert printed == (str(eager), str(eager.familiar()), eager.verdict("lease", "pause"))
+    for other in (lazy, copy):
+        pd.testing.assert_frame_equal(other.to_frame(), eager.to_frame())
+
+
+def test_the_label_of_a_fault_names_all_that_it_includes(three: Comparison) -> None:
+    ax = three.plot(ax=list(Figure().subplots(3)))
     for fault, label in zip(FAULTS.values(), ax.get_xticklabels(), strict=True):
-        splits = "partition" in repr(fault.during(FaultContext(T, 60 * T, 5, 5, 1)))
-        assert ("partition" in label.get_text()) == splits
+        injected = repr(fault.during(FaultContext(T, 60 * T, 5, 5, 1)))
+        for kind in ("partition", "crash", "pause", "drift"):
+            assert (kind in label.get_text()) == (kind in injected), (fault.name, kind)
     assert "partition" in str(three.table().loc["bully", "uniqueness"])
 
 
 def test_the_labelled_failover_times_have_tick_marks(three: Comparison) -> None:
-    ax = three.plot(ax=list(Figure().subplots(3)))[1]
+    ax = three.plot(ax=list(Figure().subplots(3))).figure.axes[1]
     assert ax.xaxis.get_major_ticks()[0].tick1line.get_markersize() > 0

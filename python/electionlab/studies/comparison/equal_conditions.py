@@ -23,6 +23,9 @@ from electionlab.studies.comparison.settings import (
     times_for,
 )
 
+#: The six families, which are compared by default. ZooKeeper has both Zab and the clients' recipe.
+MAIN_PROTOCOLS = ("bully", "ring", "raft", "multi_paxos", "zab", "zk_recipe", "lease")
+
 _MAX_LABEL_LENGTH = 48
 # A range of timeouts that is counted in ticks, such as etcd's, ends one tick early.
 _RANGE_TOLERANCE = 0.06
@@ -30,11 +33,12 @@ _RANGE_TOLERANCE = 0.06
 
 def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -> list[Subject]:
     """Validates the arguments of `compare`, and gives each protocol its size and its times."""
-    protocols = list(PROTOCOLS) if protocols is None else protocols
+    protocols = MAIN_PROTOCOLS if protocols is None else protocols
     is_list = isinstance(protocols, Iterable) and not isinstance(protocols, str)
     given = list(protocols) if is_list else [protocols]
     if not given:
         raise _not_protocols(protocols)
+    given = [one for each in given for one in (PROTOCOLS if _is_all(each) else [each])]
     sizes = [each.nodes for each in given if isinstance(each, (Protocol, UserProtocol))]
     sizes = [whole_number("nodes", size, 3, 64) for size in (sizes if nodes is None else [nodes])]
     size = sizes[0] if sizes else NODES
@@ -65,6 +69,10 @@ def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -
     return subjects
 
 
+def _is_all(given: Any) -> bool:
+    return isinstance(given, str) and given == "all"
+
+
 def _not_protocols(given: Any) -> ValueError:
     return ValueError(
         f"protocols={given!r}: must be a list of names, classes, presets, or protocols such as "
@@ -77,7 +85,7 @@ def _build(given: Any, nodes: int) -> tuple[str, Protocol | UserProtocol]:
     if isinstance(given, str):
         known: dict[str, Any] = {**presets, **PROTOCOLS}
         if given not in known:
-            raise no_such("protocol", given, known)
+            raise no_such("protocol", given, [*known, "all"])
         given = known[given]
     if isinstance(given, Preset):
         return next((name for name in presets if presets[name] is given), ""), given.make(nodes)

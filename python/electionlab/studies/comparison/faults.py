@@ -55,7 +55,7 @@ class FaultClass:
         during: Returns the `Cluster` arguments that repeat the fault until the end.
         once_text: What happens to a protocol that elects once, in words.
         once: Returns the `Cluster` arguments that inject the fault once, during an election.
-        with_partitions: Whether ``during`` adds partitions to the fault.
+        together_with: The other kinds of fault that ``during`` injects as well.
     """
 
     name: str
@@ -63,12 +63,12 @@ class FaultClass:
     during: Callable[[FaultContext], dict[str, Any]]
     once_text: str
     once: Callable[[FaultContext], dict[str, Any]]
-    with_partitions: bool = False
+    together_with: tuple[str, ...] = ()
 
     @property
     def label(self) -> str:
-        """The name of the repeated fault in tables and charts."""
-        return f"partition + {self.name}" if self.with_partitions else self.name
+        """All faults that ``during`` injects, as tables and charts name them."""
+        return " + ".join((self.name, *self.together_with))
 
 
 def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
@@ -200,7 +200,7 @@ FAULTS: dict[str, FaultClass] = {
             _late_faults,
             "3 % of the messages take about as long as two elections",
             lambda given: {"actions": _late_links(given)},
-            with_partitions=True,
+            together_with=("partition", "crash"),
         ),
         FaultClass(
             "partition",
@@ -224,7 +224,7 @@ FAULTS: dict[str, FaultClass] = {
             _drift_faults,
             "every clock runs up to 20 % fast or slow",
             lambda given: {"machine": _DRIFTING_MACHINE},
-            with_partitions=True,
+            together_with=("partition", "crash"),
         ),
     )
 }

@@ -6,21 +6,23 @@ its number of runs and a 95 % confidence interval.
 
 from __future__ import annotations
 
+import functools
 import html
 import itertools
 import math
 import warnings
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, TypeAlias
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 from electionlab._util.call_errors import explained
 from electionlab._util.progress import count_progress, keep_on_ctrl_c
 from electionlab._util.text import aligned, counted, listed, wrapped
-from electionlab._util.validation import UsageWarning, no_such, user_stacklevel, whole_number
+from electionlab._util.validation import UsageWarning, no_such, truth, user_stacklevel, whole_number
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 from electionlab.protocols.declared_timeout import timeout_of
 from electionlab.protocols.presets import Preset
+from electionlab.studies.comparison.costs import Growth
 from electionlab.studies.comparison.equal_conditions import by_value, differences, read_subjects
 from electionlab.studies.comparison.faults import CRASHES, FAULTS
 from electionlab.studies.comparison.measurement import Measurement, frame_of
@@ -33,7 +35,7 @@ if TYPE_CHECKING:
     from electionlab.plot.sizes import Size
 
 #: The ratings that lecture notes commonly give each protocol, as (complexity, consistency, speed).
-#: `Comparison.familiar` shows them next to the measured values.
+#: Complexity is the effort to implement the protocol. `Comparison.familiar` shows the ratings.
 FAMILIAR: dict[str, tuple[str, str, str]] = {
     "bully": ("low", "weak", "fast"),
     "raft": ("medium", "strong", "medium"),
@@ -41,13 +43,15 @@ FAMILIAR: dict[str, tuple[str, str, str]] = {
     "zk_recipe": ("medium", "strong", "fast"),
 }
 
+T = TypeVar("T")
 Given: TypeAlias = str | Preset | Protocol | UserProtocol | type[Protocol] | type[UserProtocol]
 
 # The columns of the table, each with what its cells hold and with its definition.
 _REQUIREMENTS = {
     "uniqueness": (
         "two leaders",
-        f"share of the time with two leaders, under the worst of {', '.join(FAULTS)}",
+        "share of the time with two leaders, under the worst of these faults: "
+        + "; ".join(fault.label for fault in FAULTS.values()),
     ),
     "liveness": (
         "recovered",
@@ -55,11 +59,15 @@ _REQUIREMENTS = {
     ),
     "fault tolerance": (
         "time agreed",
-        "share of the time in which all live nodes follow one leader, while random nodes crash",
+        "share of the time in which all live nodes follow one leader, while random nodes crash. "
+        "This is not safety: Bully can score higher than Raft here, although a partition gives it "
+        "two leaders that both keep working.",
     ),
     "performance": (
         "p50 / p95, cost",
-        "time from a leader's crash until all agree (median / 95th percentile), and mean messages",
+        "time from a leader's crash until all agree (median / 95th percentile), and the mean "
+        "number of extra messages that the failover causes. Routine heartbeats, renewals and polls "
+        "do not count.",
     ),
     "stability": (
         "changes",
@@ -77,13 +85,11 @@ _ONCE = (
 class Comparison:
     """The result of `compare`, which holds the measurements of several protocols.
 
-    ``print`` shows one table of the five requirements of an election.
+    ``print`` shows one table of the five requirements of an election. Other cluster sizes and
+    stale writes are not in that table, so they are measured when something first needs them, such
+    as `plot`, `orders` or `to_frame`. That takes about twice as long as the table did.
 
     Attributes:
-        measurements: All measurements.
-        orders: For each protocol, how the messages per election grow with the cluster size.
-        other_orders: How the message count grows in a protocol's special case. For a ring, that
-            case is the worst order of ids that was tried. For Paxos, it is a single proposer.
         settings: For each protocol, the protocol object with the times with which it ran.
         differences: A text for each respect in which the protocols were not on equal terms. The
             keys are "timeouts", "heartbeats", "cluster sizes" and "ring orders".
@@ -96,22 +102,46 @@ class Comparison:
         hours: The simulated hours of rare, mixed faults.
     """
 
-    def __init__(self, found: Sequence[ProtocolBenchmark], plan: Plan) -> None:
-        self.measurements = [one for each in found for one in each.found]
-        self.orders = {each.subject.label: each.growth for each in found}
-        self.other_orders = {
-            each.subject.label: each.other_growth for each in found if each.other_growth
-        }
+    def __init__(self, found: Sequence[ProtocolBenchmark], plan: Plan, *, quiet: bool) -> None:
+        self._benchmarks = {each.subject.label: each for each in found}
+        self._quiet = quiet
         self.settings = {each.subject.label: each.subject.protocol for each in found}
         self.differences = differences([each.subject for each in found])
-        self._abouts = {each.subject.label: each.subject.about for each in found}
         self.nodes = plan.nodes
         self.timeout_ms = plan.timeout_ms
         self.seed = plan.seed
         self.runs = plan.runs
         self.trials = plan.trials
         self.hours = plan.hours
-        self._by_key = {(c.protocol, c.metric, c.fault, c.nodes): c for c in self.measurements}
+
+    def _of_each(self, read: Callable[[ProtocolBenchmark], T]) -> dict[str, T]:
+        """Reads something of each protocol, with a progress bar if it must be measured first."""
+        found = {}
+        with count_progress(False if self._quiet else None, "protocol") as on_progress:
+            for name, benchmark in self._benchmarks.items():
+                found[name] = read(benchmark)
+                on_progress(len(found), len(self._benchmarks))
+        return found
+
+    @functools.cached_property
+    def measurements(self) -> list[Measurement]:
+        """All measurements."""
+        return [one for found in self._of_each(lambda b: b.everything).values() for one in found]
+
+    @functools.cached_property
+    def orders(self) -> dict[str, Growth]:
+        """For each protocol, how the messages per election grow with the cluster size."""
+        return self._of_each(lambda benchmark: benchmark.growth)
+
+    @functools.cached_property
+    def other_orders(self) -> dict[str, Growth]:
+        """How the messages grow in the special case of each protocol that has one.
+
+        For a ring, that case is the worst order of ids that was tried. For Paxos, it is a single
+        proposer.
+        """
+        found = self._of_each(lambda benchmark: benchmark.other_growth)
+        return {name: growth for name, growth in found.items() if growth}
 
     def to_frame(self) -> pd.DataFrame:
         """Returns one row per measurement, with the columns of `Measurement`."""
@@ -120,7 +150,7 @@ class Comparison:
     @property
     def protocols(self) -> tuple[str, ...]:
         """Names of the protocols, in the table's order."""
-        return tuple(dict.fromkeys(one.protocol for one in self.measurements))
+        return tuple(self._benchmarks)
 
     def measurement(
         self, protocol: str, metric: str, fault: str = "", nodes: int | None = None
@@ -139,16 +169,18 @@ class Comparison:
         if protocol not in self.settings:
             raise no_such("protocol", protocol, self.settings)
         nodes = self.settings[protocol].nodes if nodes is None else nodes
-        found = self._by_key.get((protocol, metric, fault, nodes))
-        if found is None:
-            raise ValueError(
-                f"there is no {metric!r} of {protocol!r} under {fault!r} with {nodes} nodes"
-            )
-        return found
+        for part in ("basics", "fencing", "scaling"):  # the cheapest first
+            one: Measurement
+            for one in getattr(self._benchmarks[protocol], part):
+                if (one.metric, one.fault, one.nodes) == (metric, fault, nodes):
+                    return one
+        raise ValueError(
+            f"there is no {metric!r} of {protocol!r} under {fault!r} with {nodes} nodes"
+        )
 
     def fails_over(self, protocol: str) -> bool:
         """Returns whether the protocol replaces a crashed leader."""
-        return bool(self._abouts[protocol]["fails_over"])
+        return bool(self._benchmarks[protocol].subject.about["fails_over"])
 
     def verdict(self, protocol: str, fault: str) -> str:
         """Describes in words how often the fault led to two leaders or prevented agreement.
@@ -177,10 +209,9 @@ class Comparison:
                 if epoch.value == 0
                 else f", in the same epoch in {_percent_text(epoch)} of the runs"
             )
-        stale = self._by_key.get(
-            (protocol, "stale_writes_per_1000_fencing_none", fault, self.settings[protocol].nodes)
-        )
-        if stale is not None and stale.value > 0:
+        unfenced = ("stale_writes_per_1000_fencing_none", fault)
+        fencing = self._benchmarks[protocol].fencing
+        if any((one.metric, one.fault) == unfenced and one.value > 0 for one in fencing):
             words += "; stale writes"
         if agree.value < 1:
             words += f"; {_percent_text(agree)} of the runs agree afterwards"
@@ -309,14 +340,16 @@ class Comparison:
     def familiar(self) -> pd.DataFrame:
         """Returns a table that compares the protocols' textbook ratings with the measured values.
 
-        Cost is the number of messages per failover. Consistency is the share of the time with two
-        leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
-        is the median failover time after a crash. Brackets give 95 % intervals.
+        Complexity is the effort to implement a protocol, which the lab does not measure. Beside
+        consistency stand the share of the time with two leaders under random partitions, and the
+        share of runs with two leaders in one epoch. Beside speed stands the median failover time
+        after a crash. The last column, the extra messages of a failover, is our addition to the
+        textbook's table. Brackets give 95 % intervals.
         """
         import pandas as pd
 
         rows = []
-        for name, (cost, consistency, speed) in FAMILIAR.items():
+        for name, (complexity, consistency, speed) in FAMILIAR.items():
             if name not in self.protocols:
                 continue
             epoch = self.measurement(name, "runs_with_two_leaders_in_one_epoch", "partition")
@@ -324,10 +357,7 @@ class Comparison:
             rows.append(
                 {
                     "protocol": name,
-                    "claimed cost": cost,
-                    "messages per failover": _measurement_text(
-                        self.measurement(name, "failover_messages")
-                    ),
+                    "claimed complexity (not measured)": complexity,
                     "claimed consistency": consistency,
                     "time with two leaders in partitions": _percent_text(both),
                     "runs with two leaders in one epoch": (
@@ -336,6 +366,9 @@ class Comparison:
                     "claimed speed": speed,
                     "median failover time, ms": _measurement_text(
                         self.measurement(name, "failover_ms_p50")
+                    ),
+                    "extra messages per failover": _measurement_text(
+                        self.measurement(name, "failover_messages")
                     ),
                 }
             )
@@ -361,10 +394,16 @@ class Comparison:
     def _sizes_text(self) -> str:
         return f"{listed(sorted({each.nodes for each in self.settings.values()}), 'or')} nodes"
 
-    def plot(
-        self, ax: Sequence[Axes] | None = None, *, size: Size | None = None
-    ) -> tuple[Axes, Axes, Axes]:
-        """Plots guarantees, failover time and cost; see `electionlab.studies.comparison.plot`."""
+    def plot(self, ax: Sequence[Axes] | None = None, *, size: Size | None = None) -> Axes:
+        """Draws three charts in one figure: time with two leaders, failover time and messages.
+
+        Args:
+            ax: Three axes to draw on, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+
+        Returns:
+            The top chart. Its ``figure`` holds all three.
+        """
         from electionlab.studies.comparison.plot import plot_comparison
 
         return plot_comparison(self, ax=ax, size=size)
@@ -419,24 +458,28 @@ def compare(
     hours: int = 10,
     seed: int = 1,
     threads: int = 0,
+    lazy: bool = True,
     progress: bool | None = None,
 ) -> Comparison:
     """Measures how well protocols meet the five requirements of an election, on equal terms.
 
     Args:
         protocols: Protocol objects, classes, presets, or the names of protocols or presets. By
-            default, the whole catalogue.
+            default, the six families: Bully, Ring, Raft, Multi-Paxos, ZooKeeper (both Zab and the
+            recipe) and the lease. "all" stands for every protocol.
         nodes: The cluster size of all protocols, 3 to 64. By default, objects keep their sizes,
             and the others get that of the first object, or 5.
-        timeout_ms: How long a leader may be silent before it is suspected. By default, presets and
-            other protocols with times of their own keep them, and the rest get the timeout of the
-            first of those, or 5000 ms. A protocol in Python is never changed, and needs this
-            argument unless it declares ``time_scale_ms``.
+        timeout_ms: How long a leader may be silent before it is suspected. The default is 5000 ms,
+            unless a preset or another protocol has its own timeout. Those keep theirs, and the
+            first one sets the timeout of the others. A protocol in Python is never changed, and
+            needs this argument unless it declares ``time_scale_ms``.
         runs: The number of runs per fault.
-        trials: The number of elections at size ``nodes``. Other sizes get a fifth as many.
+        trials: The number of elections to measure. Other cluster sizes get a fifth as many.
         hours: The number of one-hour runs that measure stability.
         seed: The random seed, at least 0. Different seeds give independent samples.
         threads: The number of threads, or 0 for one per core.
+        lazy: Whether to put off the measurements that the table does not show until they are
+            needed. With False, all are taken now. The numbers are the same.
         progress: Whether to show a progress bar. By default, one appears after 2 s.
 
     Returns:
@@ -456,22 +499,30 @@ def compare(
     hours = whole_number("hours", hours, 1, 10**4)
     seed = whole_number("seed", seed, 0, 2**62)
     threads = whole_number("threads", threads, 0, 1024)
+    lazy = truth("lazy", lazy)
     for text in differences(subjects).values():
         warnings.warn(text, UsageWarning, stacklevel=user_stacklevel())
     timed = [subject for subject in subjects if subject.about["fails_over"]]
-    steps = itertools.count(1)
-    with count_progress(progress, "step") as on_progress:
-        plan = Plan(
-            max(subject.protocol.nodes for subject in subjects),
-            max(subject.timeout_ms for subject in timed or subjects),
-            runs,
-            trials,
-            hours,
-            seed,
-            threads,
-            lambda: on_progress(next(steps), len(subjects) * STEPS),
-        )
-        found: list[ProtocolBenchmark] = []
-        with keep_on_ctrl_c(lambda: Comparison(found, plan) if found else None):
-            found.extend(ProtocolBenchmark(subject, plan) for subject in subjects)
-        return Comparison(found, plan)
+    plan = Plan(
+        max(subject.protocol.nodes for subject in subjects),
+        max(subject.timeout_ms for subject in timed or subjects),
+        runs,
+        trials,
+        hours,
+        seed,
+        threads,
+    )
+    steps, quiet = itertools.count(1), progress is False
+    found: list[ProtocolBenchmark] = []
+    with (
+        count_progress(progress, "step") as on_progress,
+        keep_on_ctrl_c(lambda: Comparison(found, plan, quiet=quiet) if found else None),
+    ):
+        for subject in subjects:
+            benchmark = ProtocolBenchmark(
+                subject, plan, lambda: on_progress(next(steps), len(subjects) * STEPS)
+            )
+            if not lazy:
+                _ = benchmark.everything
+            found.append(benchmark)
+    return Comparison(found, plan, quiet=quiet)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import math
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -29,7 +30,7 @@ from electionlab.sweeps.run import for_each_seed
 SIZES = (3, 4, 5, 6, 7, 9, 11, 13, 16, 20, 25)
 #: Additional, larger cluster sizes at which only the ring algorithms are measured.
 LARGE_SIZES = (50, 100)
-#: The number of progress bar steps per protocol.
+#: The number of progress bar steps for one protocol's row of the table.
 STEPS = 2 + len(FAULTS)
 #: The kinds of faults under which the comparison counts stale writes. A stale write comes from a
 #: leader that has already been replaced.
@@ -44,8 +45,8 @@ _PATIENCE = 200
 class Plan:
     """The settings of one call to `compare`.
 
-    ``step`` is called after each measurement, to advance the progress bar. All faults are scaled to
-    ``timeout_ms``. It is the longest timeout, because much shorter faults would test nothing.
+    All faults are scaled to ``timeout_ms``. It is the longest timeout, because much shorter faults
+    would test nothing.
     """
 
     nodes: int
@@ -55,7 +56,6 @@ class Plan:
     hours: int
     seed: int
     threads: int
-    step: Callable[[], object]
 
     @property
     def patience_ms(self) -> float:
@@ -64,44 +64,86 @@ class Plan:
 
 
 class ProtocolBenchmark:
-    """Runs all measurements of one protocol, and holds their results.
+    """Takes the measurements of one protocol, and holds their results.
+
+    Most of the time goes into `scaling` and `fencing`, which the printed table does not show. So
+    these are measured only when they are first read.
+
+    Args:
+        subject: The protocol to measure.
+        plan: The settings of the comparison.
+        step: It is called `STEPS` times, to advance the progress bar.
 
     Attributes:
         subject: The protocol that was measured.
-        found: All measurements.
-        growth: How its messages per election grow with the cluster size.
-        other_growth: The growth in a special case, such as the worst ring order, or None.
+        basics: Its elections and its runs under faults, at its own cluster size.
     """
 
-    def __init__(self, subject: Subject, plan: Plan) -> None:
+    def __init__(self, subject: Subject, plan: Plan, step: Callable[[], object]) -> None:
         self.subject = subject
         self._plan = dataclasses.replace(plan, nodes=subject.protocol.nodes)
-        self.found: list[Measurement] = []
+        self.basics = self._measure_elections(subject.protocol.nodes, plan.trials)
+        step()
         fails_over = subject.about["fails_over"]
-        self._measure_elections()
-        self.growth = self._fit_growth("failover_messages" if fails_over else "first_messages")
-        self.other_growth = self._measure_special_case()
+        for name, fault in FAULTS.items():
+            self.basics += (
+                self._measure_under_fault(name, fault.during, 60 * plan.timeout_ms, plan.runs)
+                if fails_over
+                else self._measure_endings(name)
+            )
+            step()
         if fails_over:
-            for fault in FAULTS:
-                self._measure_under_fault(
-                    fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs
-                )
-            if isinstance(subject.protocol, Protocol) and subject.protocol.name in WITH_WORKLOAD:
-                self._measure_fencing()
-            self._measure_under_fault("hour", hour, _HOUR_MS, plan.hours)
-        else:
-            self._measure_endings()
+            self.basics += self._measure_under_fault("hour", hour, _HOUR_MS, plan.hours)
+        step()
+
+    @functools.cached_property
+    def scaling(self) -> list[Measurement]:
+        """The elections at the other cluster sizes, and the special case at all sizes."""
+        found = []
+        for n in self._sizes():
+            if n != self._plan.nodes:
+                trials = max(self._plan.trials // (20 if n in LARGE_SIZES else 5), 5)
+                found += self._measure_elections(n, trials)
+        return found + self._measure_special_case()
+
+    @property
+    def everything(self) -> list[Measurement]:
+        """All measurements."""
+        return self.basics + self.fencing + self.scaling
+
+    @property
+    def growth(self) -> Growth:
+        """How the messages per election grow with the cluster size."""
+        fails_over = self.subject.about["fails_over"]
+        return self._fit_growth("failover_messages" if fails_over else "first_messages")
+
+    @property
+    def special_metric(self) -> str:
+        """The metric of the protocol's special case, or "" if it has none.
+
+        The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
+        """
+        if not self.subject.is_resizable:
+            return ""
+        if self.subject.depends_on_order:
+            return "worst_order_messages"
+        return "one_proposer_messages" if "proposers" in self.subject.options else ""
+
+    @property
+    def other_growth(self) -> Growth | None:
+        """How the messages grow in the special case, or None if there is none."""
+        return self._fit_growth(self.special_metric) if self.special_metric else None
 
     def _run_seeds(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
         return for_each_seed(
             play, runs, seed=self._plan.seed, threads=self._plan.threads, progress=False
         )
 
-    def _record(
+    def _measurements(
         self, figures: Mapping[tuple[str, str], Estimate], fault: str = "", n: int = 0
-    ) -> None:
+    ) -> list[Measurement]:
         nodes, seed = n or self._plan.nodes, self._plan.seed
-        self.found += [
+        return [
             Measurement(
                 **vars(figure),
                 protocol=self.subject.label,
@@ -115,7 +157,8 @@ class ProtocolBenchmark:
         ]
 
     def _fit_growth(self, metric: str) -> Growth:
-        points = [one for one in self.found if one.metric == metric]
+        points = [one for one in self.basics + self.scaling if one.metric == metric]
+        points.sort(key=lambda one: one.nodes)
         # A lower bound does not say how the cost grows.
         costs = [math.nan if one.at_least else one.value for one in points]
         return fitted_order([one.nodes for one in points], costs)
@@ -126,43 +169,30 @@ class ProtocolBenchmark:
         large = LARGE_SIZES if "initiators" in self.subject.options else ()
         return sorted({*SIZES, *large, self._plan.nodes})
 
-    def _measure_elections(self) -> None:
-        """Measures the cost and speed of undisturbed elections at each cluster size."""
-        patience_ms, trials = _PATIENCE * self.subject.timeout_ms, self._plan.trials
-        for n in self._sizes():
-            if n != self._plan.nodes:
-                trials = max(self._plan.trials // (20 if n in LARGE_SIZES else 5), 5)
-            found = self._run_seeds(
-                lambda seed, n=n: measure_election(self.subject, n, patience_ms, seed).row(),  # type: ignore[misc]
-                self._plan.trials if n == self._plan.nodes else trials,
-            )
-            figures = {
-                ("performance", "first_messages"): estimate_column(found, "first_messages", "mean"),
-                ("performance", "failover_messages"): estimate_column(found, "messages", "mean"),
-                ("performance", "leader_share"): bounded_mean(found["leader_share"], 1),
-                ("performance", "quiet_messages_per_s"): estimate_column(
-                    found, "quiet_per_s", "mean"
-                ),
-            }
-            for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
-                for key in ("first_ms", "detection_ms", "election_ms", "failover_ms"):
-                    figures["performance", f"{key}_{label}"] = estimate_column(found, key, level)
-            self._record(figures, n=n)
-        self._plan.step()
+    def _measure_elections(self, n: int, trials: int) -> list[Measurement]:
+        """Measures the cost and speed of undisturbed elections among ``n`` nodes."""
+        patience_ms = _PATIENCE * self.subject.timeout_ms
+        found = self._run_seeds(
+            lambda seed: measure_election(self.subject, n, patience_ms, seed).row(), trials
+        )
+        figures = {
+            ("performance", "first_messages"): estimate_column(found, "first_messages", "mean"),
+            ("performance", "failover_messages"): estimate_column(found, "messages", "mean"),
+            ("performance", "leader_share"): bounded_mean(found["leader_share"], 1),
+            ("performance", "quiet_messages_per_s"): estimate_column(found, "quiet_per_s", "mean"),
+        }
+        for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
+            for key in ("first_ms", "detection_ms", "election_ms", "failover_ms"):
+                figures["performance", f"{key}_{label}"] = estimate_column(found, key, level)
+        return self._measurements(figures, n=n)
 
-    def _measure_special_case(self) -> Growth | None:
-        """Measures the message count at several cluster sizes, for a special case.
-
-        The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
-        """
-        shuffled, patience_ms = self.subject.depends_on_order, self._plan.patience_ms
-        if not self.subject.is_resizable or not (shuffled or "proposers" in self.subject.options):
-            return None
-        metric = "worst_order_messages" if shuffled else "one_proposer_messages"
-        for n in self._sizes():
+    def _measure_special_case(self) -> list[Measurement]:
+        """Measures `special_metric` at each cluster size."""
+        patience_ms, measured = self._plan.patience_ms, []
+        for n in self._sizes() if self.special_metric else ():
             tries = (
                 [{"order": order} for order in orders_to_try(n)]
-                if shuffled
+                if self.subject.depends_on_order
                 else [{"proposers": [1]}]
             )
             tried = [
@@ -177,8 +207,8 @@ class ProtocolBenchmark:
             costs = [estimate_column(found, "sent", "mean") for found in tried]
             # An order whose elections did not finish may be worse than all others.
             worst = max(costs, key=lambda cost: (cost.at_least, cost.value))
-            self._record({("performance", metric): worst}, n=n)
-        return self._fit_growth(metric)
+            measured += self._measurements({("performance", self.special_metric): worst}, n=n)
+        return measured
 
     def _fault_contexts(self, end_ms: float) -> Callable[[int], FaultContext]:
         """Returns a function that builds the `FaultContext` for a run's seed."""
@@ -189,7 +219,7 @@ class ProtocolBenchmark:
 
     def _measure_under_fault(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
-    ) -> None:
+    ) -> list[Measurement]:
         """Measures how well the protocol meets each requirement under one kind of fault."""
         plan, subject, context = self._plan, self.subject, self._fault_contexts(end_ms)
         found = self._run_seeds(
@@ -203,36 +233,33 @@ class ProtocolBenchmark:
             ),
             runs,
         )
-        self._record(estimates_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"]), name)
-        plan.step()
+        figures = estimates_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"])
+        return self._measurements(figures, name)
 
-    def _measure_endings(self) -> None:
-        """For a one-shot protocol, counts the leaders that remain after each kind of fault.
+    def _measure_endings(self, fault: str) -> list[Measurement]:
+        """For a one-shot protocol, counts the leaders that remain after one kind of fault.
 
         A one-shot protocol holds a single election and never replaces its leader.
         """
         plan, subject = self._plan, self.subject
-        asked = ("first_ms_p50", plan.nodes)
-        (median_ms,) = (one.value for one in self.found if (one.metric, one.nodes) == asked)
-        for fault in FAULTS:
-            found = self._run_seeds(
-                lambda seed, f=fault: ending(  # type: ignore[misc]
-                    subject, f, plan.nodes, median_ms, plan.patience_ms, seed
-                ),
-                plan.runs,
-            )
-            self._record(ending_estimates(found), fault)
-            plan.step()
-        plan.step()
+        (median_ms,) = (one.value for one in self.basics if one.metric == "first_ms_p50")
+        found = self._run_seeds(
+            lambda seed: ending(subject, fault, plan.nodes, median_ms, plan.patience_ms, seed),
+            plan.runs,
+        )
+        return self._measurements(ending_estimates(found), fault)
 
-    def _measure_fencing(self) -> None:
-        """Measures how many stale writes the shared resource accepts, per 1000 writes.
+    @functools.cached_property
+    def fencing(self) -> list[Measurement]:
+        """How many stale writes a shared resource accepts, per 1000, if the protocol supports one.
 
         A write is stale if its leader has been replaced. The measurement runs with and without
         fencing tokens, under pauses and under partitions.
         """
         plan, subject, end_ms = self._plan, self.subject, 60 * self._plan.timeout_ms
-        context = self._fault_contexts(end_ms)
+        if not (isinstance(subject.protocol, Protocol) and subject.protocol.name in WITH_WORKLOAD):
+            return []
+        context, measured = self._fault_contexts(end_ms), []
 
         def stale(resource: Resource, fault: str, seed: int) -> dict[str, float]:
             cluster = Cluster(
@@ -258,4 +285,6 @@ class ProtocolBenchmark:
                     plan.runs,
                 )
                 metric = f"stale_writes_per_1000_fencing_{fencing}"
-                self._record({("uniqueness", metric): bounded_mean(found["stale"], 1000)}, fault)
+                figure = bounded_mean(found["stale"], 1000)
+                measured += self._measurements({("uniqueness", metric): figure}, fault)
+        return measured
