@@ -44,8 +44,7 @@ def make(text: str, folder: Path) -> None:
             continue
         target = folder / match["image"]
         target.parent.mkdir(parents=True, exist_ok=True)
-        picture = space.pop("picture")
-        axes = picture[0] if isinstance(picture, (list, tuple)) else picture
+        axes = space.pop("picture")
         small_png.write_figure(axes, target, dpi=110)
 
 

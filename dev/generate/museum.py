@@ -144,7 +144,7 @@ def draw(name: str, path: Path) -> None:
     from electionlab.plot.saving import save
 
     path.parent.mkdir(parents=True, exist_ok=True)
-    save(museum.run(name).plot()[0], path, dpi=100.0)
+    save(museum.run(name).plot(), path, dpi=100.0)
     with Image.open(path) as image:
         full = image.convert("RGB")
     octree = Image.Quantize.FASTOCTREE

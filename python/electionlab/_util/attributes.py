@@ -51,7 +51,7 @@ _SYNONYMS = {
     "plot_timeline timeline": "plot_roles plot",
     "show draw visualize visualise": "plot",
     "hist histogram plot_hist": "plot_histogram",
-    "plot show draw plot_cdf": "plot_ecdf plot_survival plot_lines plot_heatmap",
+    "plot_cdf": "plot_ecdf",
     "mean median percentile quantile": "estimate estimates",
     "ok passed failed success safe valid holds": "proved violated",
     "trace violation": "counterexample",

@@ -89,7 +89,7 @@ def _show_case(name: str, settings: dict[str, Any], as_json: bool, plot: Path | 
     check_output_files(plot=plot)
     result = cases[name].run(**settings)
     if plot is not None:
-        save_plot(lambda: result.plot()[0], plot)
+        save_plot(result.plot, plot)
     if as_json:
         print_json({"case": name, **settings, "facts": result.facts})
     else:
@@ -100,7 +100,7 @@ def _show_exhibit(name: str, as_json: bool, plot: Path | None, save: Path | None
     check_output_files(plot=plot, save=save)
     result = EXHIBITS[name].run()
     if plot is not None:
-        save_plot(lambda: result.plot()[0], plot)
+        save_plot(result.plot, plot)
     if save is not None:
         write_file("save", save, result.save)
     if as_json:

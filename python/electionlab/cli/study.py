@@ -86,7 +86,7 @@ def fig16(
         typer.echo(f"Raft, 5 nodes, model {model}, seed {seed}: time without a leader\n")
         typer.echo(result)
     if plot is not None and result.curves:
-        save_plot(lambda: result.plot()[0], plot)
+        save_plot(result.plot, plot)
     raise typer.Exit(130 if interrupted else 0)
 
 

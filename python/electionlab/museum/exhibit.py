@@ -275,7 +275,7 @@ class Shown:
             theirs = tuple(notes[parts - 1]), repaired_notes[parts - 1]
         return Beside(run=other, parts=parts, refused=refused, notes=theirs)
 
-    def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
+    def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> Axes:
         """Draws the failing run, and below it the same steps with the repaired protocol.
 
         Args:
@@ -283,7 +283,7 @@ class Shown:
             size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
         Returns:
-            The axes.
+            The top panel. Its ``figure`` holds all panels.
 
         Raises:
             ValueError: `ax` is not two axes.

@@ -21,9 +21,7 @@ _WIDTH_IN, _LEFT_MARGIN_IN, _LANE_HEIGHT_IN = 8.6, 1.0, 0.72
 
 
 @sizes.sized
-def plot_shown(
-    shown: Shown, *, ax: Sequence[Axes] | None = None, size: Size | None = None
-) -> list[Axes]:
+def plot_shown(shown: Shown, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> Axes:
     """Draws an exhibit's run, and below it the same steps in the repaired protocol.
 
     Args:
@@ -32,7 +30,7 @@ def plot_shown(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes.
+        The top panel. Its ``figure`` holds both.
 
     Raises:
         ValueError: `ax` is not two axes.
@@ -56,7 +54,7 @@ def plot_shown(
             at_ms = shown.run.cluster(beside.parts).now
             one.axvline(at_ms, color=style.YELLOW, alpha=0.4, linewidth=16, zorder=0.5)
         style.write_title(one, title, caption)
-    return axes
+    return axes[0]
 
 
 def _titles(shown: Shown) -> list[tuple[str, str]]:

@@ -188,8 +188,8 @@ def test_spreading_leaders_spreads_the_load_and_the_impact_of_a_crash(seed: int)
     assert of("spread", "messages at members") > 3 * of("one group", "messages at members")
     assert of("all on one", "groups without a leader after a crash") == 5
     assert of("spread", "groups without a leader after a crash") == 1
-    assert of("all on one", "most led by one afterwards") > of(
-        "spread", "most led by one afterwards"
+    assert of("all on one", "most groups led by one node") > of(
+        "spread", "most groups led by one node"
     )
 
 
@@ -324,9 +324,8 @@ def test_a_result_prints_its_facts_and_is_reproducible(name: str) -> None:
 @pytest.mark.parametrize("name", list(el.classroom.cases))
 def test_a_plot_draws_every_panel_of_its_case(name: str) -> None:
     found = result(name)
-    axes = found.plot()
-    figure = axes[0].get_figure(root=True)
-    assert figure is not None
+    figure = found.plot().figure
+    axes = figure.axes
     assert len(axes) == len(found.panels) >= 2
     for panel, one in zip(found.panels, axes, strict=True):
         assert one.get_title(loc="left").startswith(panel.title)
@@ -354,7 +353,7 @@ def test_a_plot_draws_every_panel_of_its_case(name: str) -> None:
 def test_a_plot_uses_the_given_axes_and_checks_their_number() -> None:
     found = result("rejoining_node")
     figure, axes = plt.subplots(2)
-    assert found.plot(ax=axes) == list(axes)
+    assert found.plot(ax=axes) is axes[0]
     with pytest.raises(ValueError, match="must be 2 axes"):
         found.plot(ax=[axes[0]])
     plt.close(figure)

@@ -13,7 +13,6 @@ from typing import Any
 
 import matplotlib.pyplot as plt
 import pytest
-from matplotlib.axes import Axes
 
 import electionlab as el
 from electionlab import plot
@@ -41,10 +40,6 @@ def cluster() -> el.Cluster:
     made.crash("leader")
     made.run_until_leader(agreed=True)
     return made
-
-
-def first(drawn: Any) -> Axes:
-    return drawn if isinstance(drawn, Axes) else drawn[0]
 
 
 @functools.cache
@@ -76,7 +71,7 @@ DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
 def test_a_figure_has_the_width_that_was_asked_for(
     name: str, size: str, cluster: el.Cluster
 ) -> None:
-    ax = first(DRAW[name](cluster, size))
+    ax = DRAW[name](cluster, size)
     figure = ax.get_figure(root=True)
     assert figure is not None
     form = sizes.FORMATS[size]
@@ -118,7 +113,7 @@ def compared() -> el.studies.Comparison:
 def test_everything_drawn_is_inside_the_figure(
     name: str, size: str, cluster: el.Cluster, tmp_path: Path
 ) -> None:
-    figure = first(ALL[name](cluster, size)).get_figure(root=True)
+    figure = ALL[name](cluster, size).get_figure(root=True)
     assert figure is not None
     figure.draw_without_rendering()
     drawn, (width, height) = figure.get_tightbbox(), figure.get_size_inches()
@@ -156,8 +151,8 @@ def test_numbers_in_a_heat_map_do_not_overlap(size: Any) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", DRAW)
 def test_the_default_size_is_screen(name: str, cluster: el.Cluster) -> None:
-    plain = first(DRAW[name](cluster, None)).get_figure(root=True)
-    screen = first(DRAW[name](cluster, "screen")).get_figure(root=True)
+    plain = DRAW[name](cluster, None).get_figure(root=True)
+    screen = DRAW[name](cluster, "screen").get_figure(root=True)
     assert plain is not None
     assert screen is not None
     assert tuple(plain.get_size_inches()) == tuple(screen.get_size_inches())

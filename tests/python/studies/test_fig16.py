@@ -222,7 +222,7 @@ def test_table_is_aligned_and_names_what_is_not_published() -> None:
 
 @pytest.mark.slow
 def test_plot_draws_both_panels(fitted: fig16.Fig16) -> None:
-    top, bottom = fitted.plot()
+    top, bottom = fitted.plot().figure.axes
     assert [ax.get_xscale() for ax in (top, bottom)] == ["log", "log"]
     for ax, curves in ((top, fig16.TOP), (bottom, fig16.BOTTOM)):
         assert len(ax.lines) == 2 * len(curves)  # a simulated line and published marks

@@ -119,3 +119,9 @@ def test_a_result_says_where_the_initial_leader_is_elected(tmp_path: Path) -> No
     for describe in (repr, str, caption):
         assert "elected in each trial at 1 point" in describe(result)
         assert "in each trial" not in describe(result[0])
+
+
+def test_a_swept_class_is_printed_by_its_name() -> None:
+    result = el.sweep(over={"protocol": [el.Bully, el.Raft], "nodes": [3, 5]}, trials=10)
+    assert [line.split()[0] for line in str(result).splitlines()[2:6:2]] == ["Bully", "Raft"]
+    assert list(result.to_frame()["protocol"]) == ["Bully", "Bully", "Raft", "Raft"]

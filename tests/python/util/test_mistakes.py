@@ -220,7 +220,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("swept().at(nodes=4)", ValueError, "[3, 5]"),
     ("swept().column('until_agreed_ms')", ValueError, "'agreed_ms'?"),
     ("swept().estimates('agreed_ms', 99)", ValueError, "statistic p99"),
-    ("swept().plot()", AttributeError, "plot_ecdf"),
+    ("swept().plot_cdf()", AttributeError, "plot_ecdf"),
     ("swept().save('s.parquet')", AttributeError, "to_parquet"),
     ("swept().to_csv('s.csv')", AttributeError, "to_frame().to_csv"),
     ("swept().mean()", AttributeError, "estimate"),

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 import electionlab as el
+from electionlab.checker.counterexample import Run
+from electionlab.classroom.case_studies.case import CaseResult
 from electionlab.classroom.grading import Grade
 from electionlab.classroom.stories import Story
 from electionlab.studies.soak_testing.run import Soak
@@ -17,12 +19,14 @@ RESULTS = [
     *(el.types.RaftTest, el.Trace, Story),
     *(el.studies.Comparison, el.sweeps.Tradeoff),
     *(el.studies.fig16.Fig16, el.sweeps.Sweep, el.checker.Matrix),
+    *(el.Cluster, el.sweeps.Tail, el.museum.Shown, CaseResult, Run),
 ]
 RETURNS = {
     "to_dict": "dict[str, Any]",
     "to_frame": "pd.DataFrame",
     "table": "pd.DataFrame",
     "to_html": "None",
+    "plot": "Axes",  # so that .plot().figure.savefig(...) always works
 }
 
 

@@ -73,7 +73,7 @@ class CaseResult:
     clusters: dict[str, Cluster]
     panels: tuple[Panel, ...]
 
-    def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
+    def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> Axes:
         """Draws the case study's runs with and without the fix, one panel each.
 
         Args:
@@ -81,7 +81,7 @@ class CaseResult:
             size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
         Returns:
-            The axes.
+            The top panel. Its ``figure`` holds all panels.
 
         Raises:
             ValueError: There are not as many axes as panels.

@@ -26,7 +26,7 @@ _WIDTH_IN, _NARROW_WIDTH_IN, _LEFT_MARGIN_IN = 8.6, 6.4, 1.0
 @sizes.sized
 def plot_panels(
     result: CaseResult, *, ax: Sequence[Axes] | None = None, size: Size | None = None
-) -> list[Axes]:
+) -> Axes:
     """Draws the panels of a case's result, from top to bottom.
 
     Args:
@@ -35,13 +35,15 @@ def plot_panels(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes.
+        The top panel. Its ``figure`` holds all panels.
 
     Raises:
         ValueError: There are not as many axes as panels.
     """
     panels = result.panels
-    axes = _new_axes(result) if ax is None else list(np.ravel(np.asarray(ax, dtype=object)))
+    axes: list[Axes] = (
+        _new_axes(result) if ax is None else list(np.ravel(np.asarray(ax, dtype=object)))
+    )
     if len(axes) != len(panels) or not all(isinstance(one, Axes) for one in axes):
         raise ValueError(f"ax={ax!r}: must be {len(panels)} axes, one for each panel, or None")
     for panel, one in zip(panels, axes, strict=True):
@@ -49,7 +51,7 @@ def plot_panels(
         runs = f", {result.runs} runs" if isinstance(panel, Shares) else ""
         caption = f"seed {result.seed}{runs}"
         style.write_title(one, panel.title, None if isinstance(panel, Timeline) else caption)
-    return axes
+    return axes[0]
 
 
 def _draw_panel(result: CaseResult, panel: Panel, ax: Axes) -> None:

@@ -712,7 +712,7 @@ def _play_bottleneck(seed: int, runs: int) -> Findings:
         for group in groups:
             group.run(until=4_000.0)
         led = [group.leader for group in groups]
-        facts[label]["most led by one afterwards"] = max(led.count(n) for n in set(led))
+        facts[label]["most groups led by one node"] = max(led.count(n) for n in set(led))
         clusters |= {f"{label}_{g + 1}": group for g, group in enumerate(groups)}
     return findings(
         facts,

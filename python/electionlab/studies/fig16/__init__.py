@@ -449,14 +449,15 @@ class Fig16:
             del table[f"{name}_at_least"]
         return str(table.to_html(index=False, float_format=lambda v: f"{v:,.3f}"))
 
-    def plot(
-        self, ax: tuple[Axes, Axes] | None = None, *, size: Size | None = None
-    ) -> tuple[Axes, Axes]:
+    def plot(self, ax: tuple[Axes, Axes] | None = None, *, size: Size | None = None) -> Axes:
         """Draws both panels, with simulated curves as lines and published values as markers.
 
         Args:
             ax: Two axes, for the top and the bottom panel, or None for a new figure.
             size: The format of a new figure: "screen" (the default), "paper" or "slide".
+
+        Returns:
+            The top panel. Its ``figure`` holds both.
         """
         from electionlab.studies.fig16.plot import plot_fig16
 

@@ -27,7 +27,7 @@ def plot_fig16(
     *,
     ax: tuple[Axes, Axes] | None = None,
     size: Size | None = None,
-) -> tuple[Axes, Axes]:
+) -> Axes:
     """Draws both panels of the figure, which show the distribution of the failover time.
 
     Args:
@@ -38,12 +38,14 @@ def plot_fig16(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The two axes: time without a leader in ms to the right (logarithmic), cumulative percent of
-        the trials upwards. A curve ends below 100 % where trials were given up.
+        The top panel. Its ``figure`` holds both. They show the time without a leader in ms on a
+        logarithmic x axis, and the cumulative percent of the trials on the y axis. A curve ends
+        below 100 % where trials were given up.
 
     Raises:
         ValueError: `ax` is not a pair of axes.
     """
+    top: Axes
     if ax is None:
         form = sizes.current()
         wide = form.width_in or 8.0
@@ -63,7 +65,7 @@ def plot_fig16(
     styles = {curve: n for curves in (panels[1], upper) for n, curve in enumerate(curves)}
     _draw_panel(top, result, known, {c: styles[c] for c in upper})
     _draw_panel(bottom, result, known, {c: styles[c] for c in panels[1]})
-    return top, bottom
+    return top
 
 
 def _panel_title(result: Fig16, curves: Sequence[str]) -> str:
