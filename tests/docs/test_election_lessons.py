@@ -7,11 +7,12 @@ from itertools import combinations, permutations
 
 import matplotlib.pyplot as plt
 import pytest
+from scipy import stats
 
 import electionlab as el
 from tests.docs.student import Outcome, is_empty, notebook
 
-each_notebook = pytest.mark.parametrize("number", range(10))
+each_notebook = pytest.mark.parametrize("number", range(11))
 
 
 @each_notebook
@@ -253,3 +254,38 @@ def test_a_longer_timeout_slows_only_the_detection_unless_nodes_poll_a_service()
             assert noticing > 0.8 * total
             rests.append(total - noticing)
         assert (rests[1] > 1.2 * rests[0]) == (name in ("ZooKeeper", "Lease"))
+
+
+def test_the_bully_in_python_sends_the_messages_of_the_engines() -> None:
+    book = notebook(10).after()
+    for nodes in range(2, 9):
+        for node in range(1, nodes):
+            ours, theirs, hasty = (
+                el.classroom.run_election(protocol(nodes), noticed_by=node)
+                for protocol in (book.MyBully, el.Bully, book.HastyBully)
+            )
+            assert ours.messages == theirs.messages
+            assert ours.leader.node == theirs.leader.node == hasty.leader.node
+            # Each election sends one message to the crashed node.
+            assert hasty.lost["Election"] == 2 ** max(nodes - node - 1, 0)
+
+
+def test_the_raft_in_python_has_the_failover_times_of_the_engines() -> None:
+    changed, book = notebook(10).suggested, notebook(10).after()
+    narrow, wide = (
+        [trials["agreed_ms"] for trials in run.crashes]
+        for run in (book, changed["timeouts = (150, 300)"])
+    )
+    assert book.gap.low < 0 < book.gap.high
+    assert stats.ks_2samp(*narrow).pvalue > 0.01
+    assert stats.ks_2samp(*wide).pvalue > 0.01
+    assert stats.ks_2samp(narrow[0], wide[1]).pvalue < 1e-6
+
+
+def test_the_raft_in_python_votes_twice_only_without_persist() -> None:
+    changed, book = notebook(10).suggested, notebook(10).after()
+    trace = book.result.counterexample.trace
+    votes = [row for row in trace if row.kind == "send" and row.message_kind == "Vote"]
+    assert len({row.node for row in votes}) == 1 < len({row.peer for row in votes})
+    assert changed["MyRaft(nodes=3)"].result.exhausted
+    assert not changed["MyRaft(nodes=3)"].result.violated

@@ -63,4 +63,4 @@ def test_the_answers_lie_outside_the_students_folder(kit: Path) -> None:
     }
     assert [name for name, text in texts.items() if 'id="answers"' in text] == ["lesson.html"]
     solved = sorted(name for name, text in texts.items() if re.search(r"\.\d: right", text))
-    assert solved == [f"solutions/0{number}.html" for number in range(1, 10)]
+    assert solved == [f"solutions/{number:02}.html" for number in range(1, 11)]

@@ -287,7 +287,7 @@ def test_the_installed_wheel_writes_the_whole_course_without_extras(
     command = [sys.executable, "-S", "-m", "electionlab", "course", "."]
     subprocess.run(command, check=True, cwd=tmp_path, env={"PYTHONPATH": str(small)})
     assert len(list(tmp_path.glob("students/notebooks/*.ipynb"))) == 10
-    assert len(list(tmp_path.glob("solutions/0*.html"))) == 9
+    assert len(list(tmp_path.glob("solutions/[0-9]*.html"))) == 10
     assert (tmp_path / "index.html").exists()
     assert dead_links(tmp_path) == []  # so all that the first page leads to is there
 

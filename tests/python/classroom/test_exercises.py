@@ -46,6 +46,16 @@ def test_every_solutions_page_belongs_to_a_lesson() -> None:
     assert pages == {f"{lesson:02}" for lesson in exercises.lessons()}
 
 
+def ring_with(old: str = "", new: str = "") -> Any:
+    """The solution of exercise 10.2, with one piece of its code replaced."""
+    page = (SOLUTIONS / "10.md").read_text(encoding="utf-8")
+    code = re.findall(r"(class MyRing.*?)\n\n\n", page, re.S)[0]
+    assert old in code
+    variables = {"el": el}
+    exec(code.replace(old, new), variables)
+    return variables["MyRing"]
+
+
 def failing(*_: object) -> None:
     raise RuntimeError("a slip")
 
@@ -161,6 +171,8 @@ REFUTED = {
     "8.3": lambda *_: True,
     "2.3": [[1, 1], [1], [1]],
     "3.1": (200, 350),
+    "10.1": 17,
+    "10.2": ring_with("message.number > ctx.node", "True"),
 }
 
 
@@ -216,6 +228,39 @@ def test_natural_forms_of_an_answer_mean_the_same(
     form: forms.Form[object], answers: list[object], meaning: object
 ) -> None:
     assert [form(answer) for answer in answers] == [meaning] * len(answers)
+
+
+def test_exactly_one_delay_is_the_shortest_that_breaks_bully() -> None:
+    right = [delay for delay in range(1, 101) if exercises.judge("10.1", delay).right]
+    assert right == [35 // 2 + 1]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "said"),
+    [
+        ("message.number > ctx.node", "message.number != ctx.node", "not the highest"),
+        ("message.number > ctx.node", "message.number < ctx.node", "not the highest"),
+        ("message.number > ctx.node", "message.number >= ctx.node", "keep going around"),
+        (" and message.number != ctx.node", "", "Coordinator messages keep going"),
+        ('self.pass_on(ctx, "Coordinator", ctx.node)', "pass", "never notes"),
+        ("leader=message.number", "leader=sender", "never notes"),
+        ('role="follower", ', "", "never becomes a follower"),
+        ('role="leader", ', "", "never becomes the leader"),
+        ('self.pass_on(ctx, "Coordinator", ', 'ctx.broadcast("Coordinator", number=', "next in"),
+        ('"Election", ctx.node)', '"Election", max(self.labels))', "the rules call for"),
+        ("message.number > ctx.node", "message.id > ctx.node", "AttributeError in line 18"),
+    ],
+)
+def test_a_mistake_in_the_ring_is_named(old: str, new: str, said: str) -> None:
+    judgement = exercises.judge("10.2", ring_with(old, new))
+    assert not judgement.right
+    assert said in judgement.why
+
+
+def test_the_last_node_of_the_ring_need_not_tell_the_winner() -> None:
+    forward = 'self.pass_on(ctx, "Coordinator", message.number)'
+    last = "self.topology.order[self.topology.order.index(message.number) - 1]"
+    assert exercises.judge("10.2", ring_with(forward, f"ctx.node == {last} or {forward}")).right
 
 
 def test_a_flat_list_is_not_taken_for_groups() -> None:
