@@ -5,7 +5,7 @@ users_folder=$PWD users_path=$PATH  # setup.sh changes both
 
 usage="usage: bash dev/demo.sh [--out DIR] [options of 'electionlab demo', such as --seed 3]
 
-First writes play.html, a page on which you can crash a leader. It is the same for every seed.
+First writes play.html, a live demo in which you can crash a leader. It is the same for every seed.
 Then installs electionlab into .venv, with everything that a fresh machine lacks, and runs
 'electionlab demo'. The files go to DIR, which by default is out/ in the clone."
 

@@ -14,7 +14,7 @@ NEXT_STEPS = """<footer class="el-next-steps">
 <p><b>Try this.</b> Crash one leader after another. How many of the five nodes can fail? Then
 restart them, and split the network.</p>
 <p><b>What next?</b> When the demo in your terminal has finished, it prints the commands for your
-first Python script, and for a course with stories and notebooks.</p>
+first Python script, for the notebooks, and for your first sweep.</p>
 </footer>
 """
 
@@ -38,7 +38,7 @@ def main(folder: str) -> None:
         target.write_bytes(text.encode())
     except OSError as error:
         sys.exit(f"error: --out {folder}: must be a folder that you can write to ({error})")
-    print("You can play already. Open this page in a browser, and click the leader to crash it:")
+    print("You don't have to wait. Open this live demo in a browser, and crash the leader:")
     print(f"\n   {target.as_uri()}\n")
 
 

@@ -18,8 +18,8 @@ def write_course(folder: str | os.PathLike[str]) -> dict[Path, bool]:
     Open ``index.html`` there. All pages work offline. The subfolder ``students`` is meant to be
     handed out. It has the handout, the stories, the articles, the playground, the homework page and
     the notebooks, both as files and as pages, and no link leads out of it. The lesson plan with the
-    handout's answers, and the solutions of the exercises, lie beside it. No existing file is
-    changed.
+    handout's answers, and the solutions of the exercises, are outside that subfolder. No existing
+    file is changed.
 
     Args:
         folder: It is created if it does not exist.

@@ -20,7 +20,7 @@ from electionlab.actions import Action
 from electionlab.delays import DelayLike, percentiles
 from electionlab.model.network import Link, Network
 from electionlab.protocols.catalog import Protocol
-from electionlab.protocols.presets import named_protocol
+from electionlab.protocols.presets import named_protocol, presets
 
 _MS_PER_UNIT = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
 _BYTES_PER_UNIT = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
@@ -174,6 +174,16 @@ def protocol_of(name: str, nodes: NodesArgument, options: Sequence[str]) -> Prot
     # The name and the size are validated first, because `_parse_option` needs the protocol.
     plain = named_protocol(name, nodes, {})
     return named_protocol(name, nodes, dict(_parse_option(plain, text) for text in options))
+
+
+def preset_note(name: str) -> str:
+    """Says which election a product's name stands for, if the product has two. Otherwise ""."""
+    if name not in presets or not presets[name].for_clients:
+        return ""
+    return (
+        f"{name} is the election among the servers themselves ({presets[name].protocol}). For the "
+        f"election among their clients, use {presets[name].for_clients}."
+    )
 
 
 def with_node_options(

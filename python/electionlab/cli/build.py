@@ -65,8 +65,10 @@ def build(
     if cmake_dir:
         typer.echo(_PACKAGE_FOLDER / "lib/cmake/electionlab_protocol")
         return
-    if source is None or not source.is_file():
-        raise ValueError(f"FILE.cpp {str(source or '')!r}: must be a C++ source file")
+    if source is None:
+        raise ValueError("missing argument FILE.cpp, the C++ source file to compile")
+    if not source.is_file():
+        raise ValueError(f"FILE.cpp {str(source)!r}: there is no such file")
     compiler = shlex.split(cxx)
     if not compiler or shutil.which(compiler[0]) is None:
         raise ValueError(f"--cxx {cxx!r}: there is no such compiler; install g++ or clang++")

@@ -175,7 +175,8 @@ def check(
     the results so far.
 
     If you give no bound such as --epoch or --copies, the check starts with small bounds and widens
-    them for 10 to 20 seconds. If you give no fault either, it tries crashes and a duplicate.
+    them for 10 to 20 seconds. If you give no fault options either, it tries crashes and one
+    duplicated message.
 
     \b
     Examples:

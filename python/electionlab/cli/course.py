@@ -8,7 +8,9 @@ from typing import Annotated
 import typer
 
 from electionlab._util import system
+from electionlab._util.text import counted
 from electionlab.classroom.course import write_course
+from electionlab.cli.shell import jupyter_commands
 
 
 def course(
@@ -20,7 +22,7 @@ def course(
 
     Open DIR/index.html in a browser. All pages work offline. Hand out DIR/students, which has the
     handout, the stories, the articles, the playground, the homework and the notebooks. The lesson
-    plan and the answers lie beside that folder.
+    plan and the solutions are outside that folder.
 
     An existing file is never changed. To get a fresh copy of one, rename it and run this command
     again. After an update of electionlab, use a new folder.
@@ -34,7 +36,8 @@ def course(
         if not fresh[path]:
             typer.echo(f"kept your {path}, which differs; rename it to get a fresh copy")
     students = folder / "students"
-    typer.echo(f"{sum(fresh.values())} of the course's {len(fresh)} files are fresh copies.")
+    typer.echo(f"Wrote {counted(sum(fresh.values()), 'file')}.")
     typer.echo(f"Open in a browser:  {folder / 'index.html'}")
-    typer.echo(f"Hand out:           {students} (the answers lie outside it)")
-    typer.echo(f"Run the notebooks:  jupyter lab {system.shell_word(str(students / 'notebooks'))}")
+    typer.echo(f"Hand out:           {students} (the solutions are outside that folder)")
+    notebooks = system.shell_word(str(students / "notebooks"))
+    typer.echo("Run the notebooks:  " + f"\n{'':20}".join(jupyter_commands(notebooks)))

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import math
-import shutil
-import sys
-import sysconfig
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import numpy as np
 
 from electionlab._core import __version__
-from electionlab._util import system
 from electionlab._util.text import duration
+from electionlab.classroom.pages import notebooks
+from electionlab.cli.shell import jupyter_commands, program_command, shell_path
 from electionlab.cluster.cluster import Cluster, NoLeader
 from electionlab.protocols.catalog import PROTOCOLS, make_protocol
 from electionlab.studies import fig16
@@ -37,13 +35,24 @@ cluster.crash("leader")  # or isolate, pause, ...
 print(cluster.run_until_new_leader(agreed=True))
 """
 
+SWEEP_SCRIPT = """\
+# Why are Raft's timeouts random? This crashes 1,000 leaders for each range of timeouts.
+import electionlab as el
+
+ranges = [(150, 165), (150, 200), (150, 300)]
+result = el.sweep(el.Raft(5), {"election_timeout_ms": ranges})
+result.plot_histogram().figure.savefig("timeouts.png")
+print(result)
+print("The histograms are in timeouts.png.")
+"""
+
 
 def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
-    """Prints the experiments and the next steps, and writes a page and a script to start from.
+    """Prints the experiments and the next steps, and writes a page and two scripts to start from.
 
     Args:
-        out: The folder for election.html and first.py. It is created if it does not exist. An
-            existing first.py is kept, because the user may have changed it.
+        out: The folder for election.html, first.py and first_sweep.py. It is created if it does
+            not exist. Existing scripts are kept, because the user may have changed them.
         seed: The seed of the elections. Figure 16 uses a fixed seed.
         trials: The number of trials per curve of Figure 16.
         threads: The number of threads for the trials, or 0 for one per core.
@@ -60,8 +69,9 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
     cluster = Cluster(make_protocol("raft", 5), seed=seed)
     _print_part("1. Raft elects a leader, loses it, and elects another", tell_failover(cluster))
     cluster.trace.to_html(out / "election.html", opens_at=cluster.event_count)
-    if not (out / "first.py").exists():
-        (out / "first.py").write_text(SCRIPT.format(seed=seed), encoding="utf-8", newline="\n")
+    for name, text in (("first.py", SCRIPT.format(seed=seed)), ("first_sweep.py", SWEEP_SCRIPT)):
+        if not (out / name).exists():
+            (out / name).write_text(text, encoding="utf-8", newline="\n")
 
     _print_part(
         "2. The network splits into {1, 2, 3} and {4, 5} while node 5 leads",
@@ -76,11 +86,15 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
     if failures:
         print(f"\nThese protocols did NOT elect a leader as expected: {', '.join(failures)}.")
     else:
-        print(f"\nEach of the {len(PROTOCOLS)} protocols has just elected a leader, too.")
-    page = _shell_path(out / "election.html")
+        print(f"\nWe also ran all {len(PROTOCOLS)} protocols, and each elected a leader.")
+    page = shell_path(out / "election.html")
     _print_part(
         f"Open {page} in a browser, and click a node to crash it. Then:",
-        (f"{purpose:<15} {step}" for purpose, step in next_steps(out).items()),
+        (
+            f"{'' if number else purpose:<20} {command}"
+            for purpose, commands in next_steps(out).items()
+            for number, command in enumerate(commands)
+        ),
     )
     return as_expected(cluster) and not failures
 
@@ -158,7 +172,8 @@ def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
         paper = published[curve].quantiles_ms[0.5]
         simulated = f"over {duration(fig16.HORIZON_MS)}" if math.isinf(median) else duration(median)
         yield f"{curve + ' ms':<10} {simulated:>12} {duration(paper):>12}"
-    yield "The simulated delays of disks and links were fitted to the paper's Figure 16."
+    yield "Here, the delays of disks and links are fitted to the paper (electionlab study fig16)."
+    yield "el.sweep uses other delays by default, so it finds narrow ranges much slower."
 
 
 def fail_over(name: str, *, seed: int) -> Cluster:
@@ -180,26 +195,16 @@ def as_expected(cluster: Cluster) -> bool:
 # --- the next steps -------------------------------------------------------------------------------
 
 
-def next_steps(out: Path) -> dict[str, str]:
-    """Returns shell commands by their purpose. They work in the current folder and environment."""
-    python = _program_command("python") or system.shell_word(sys.executable)
-    lab = _program_command("electionlab") or f"{python} -m electionlab"
+def next_steps(out: Path) -> dict[str, list[str]]:
+    """Returns shell commands for the three uses. They work in this folder and environment."""
+    python, tour = program_command("python"), Path("notebooks", notebooks()[0].name)
+    if tour.exists():  # in a clone
+        *install, start = jupyter_commands()
+        teach = [*install, f"{start}  # and open {tour}"]
+    else:
+        teach = [f"{program_command('electionlab')} course {shell_path(out / 'course')}"]
     return {
-        "script it": f"{python} {_shell_path(out / 'first.py')}",
-        "teach it": f"{lab} course {_shell_path(out / 'course')}",
-        "your own Raft": f"{lab} test-raft --example",
+        "script an election": [f"{python} {shell_path(out / 'first.py')}"],
+        "open the notebooks": teach,
+        "sweep timeouts": [f"{python} {shell_path(out / 'first_sweep.py')}"],
     }
-
-
-def _program_command(name: str) -> str | None:
-    """Returns how to start a program of this Python environment, which may not be on the PATH."""
-    path = shutil.which(name, path=sysconfig.get_path("scripts"))
-    if path is None:
-        return None
-    return name if shutil.which(name) == path else _shell_path(Path(path))
-
-
-def _shell_path(path: Path) -> str:
-    """Returns a path for the shell. It is relative if the file is below the current folder."""
-    here = Path.cwd()
-    return system.shell_word(str(path.relative_to(here) if path.is_relative_to(here) else path))

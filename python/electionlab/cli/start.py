@@ -19,6 +19,7 @@ from electionlab.cli.arguments import (
     duration_ms,
     node_of,
     nodes_of,
+    preset_note,
     with_links,
     with_node_options,
 )
@@ -94,8 +95,8 @@ def demo(
 ) -> None:
     """See an election, a partition and the effect of random timeouts.
 
-    Writes election.html, a page on which you can crash a node, and first.py, a script to start
-    from. An existing first.py is kept.
+    Writes election.html, a live demo in which you can crash nodes, and two scripts to start from:
+    first.py and first_sweep.py. It never overwrites these scripts.
 
     \b
     Examples:
@@ -131,7 +132,7 @@ def run(
         str,
         typer.Option(
             metavar="TIME",
-            help="Stop at this time. By default a run stops at the first agreement. With faults "
+            help="Stop at this time. By default, a run stops when all nodes agree. With faults "
             "such as --crash, it continues until they have been noticed and the cluster has "
             "settled, within a limit that follows from the timeouts.",
         ),
@@ -226,6 +227,8 @@ def run(
         one_leader_at_a_time=one_leader,
         seed=seed,
     )
+    if not as_json and (note := preset_note(target)):
+        typer.echo(note)
     for warning in setup_warnings(chosen, cluster.config):
         typer.echo(f"Warning: {warning}", err=True)
     for _, action in actions:
@@ -236,8 +239,8 @@ def run(
     elif not actions:
         if cluster.run_until_leader(agreed=True):
             typer.echo(
-                "The run stopped at the first agreement. To see whether that lasts, give a time "
-                "such as --until 60s.",
+                "The run stopped as soon as all nodes agreed. To keep it going, give a time such "
+                "as --until 60s.",
                 err=True,
             )
     elif not cluster.run_until_settled():

@@ -42,20 +42,20 @@ def test_raft(
         bool, typer.Option("--election-only", help="Test only elections, for a Raft without a log.")
     ] = False,
     no_restarts: Annotated[
-        bool, typer.Option("--no-restarts", help="Restart no node, for a Raft that stores nothing.")
+        bool, typer.Option("--no-restarts", help="Never restart a node, for a Raft without a disk.")
     ] = False,
     schedule: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Play only this schedule.")
+        str | None, typer.Option(metavar="NAME", help="Run only this schedule of faults.")
     ] = None,
     runs: Annotated[
         int | None, typer.Option(help="Runs per schedule; by default each has its own number.")
     ] = None,
     seed: Seed = 0,
     time_limit: Annotated[
-        str, typer.Option(metavar="TIME", help="End without a verdict after this real time.")
+        str, typer.Option(metavar="TIME", help="Give up after this much wall-clock time.")
     ] = "10min",
     timeout: Annotated[
-        str, typer.Option(metavar="TIME", help="The real time that one answer may take.")
+        str, typer.Option(metavar="TIME", help="How long a node may take to answer one input.")
     ] = "10s",
     memory: Annotated[
         str, typer.Option(metavar="BYTES", help="The memory that each node may use.")
@@ -72,9 +72,9 @@ def test_raft(
     """Run your own Raft in virtual time, and try to break it.
 
     The lab starts one process per node, controls its clock and its network, and checks every answer
-    against the rules of Raft. It lists each broken rule with its harm. For the worst, it prints a
-    shrunk run and writes a debugger page. The program runs with your rights, so use a container for
-    other people's programs.
+    against the rules of Raft. It lists each broken rule and what can go wrong because of it. For
+    the worst one, it prints a minimal failing run and writes a debugger page. The program runs with
+    your permissions, so use a container for other people's programs.
 
     \b
     Examples:

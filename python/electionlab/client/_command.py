@@ -58,7 +58,7 @@ def _parser(prog: str | None) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog,
         usage="%(prog)s (--etcd | --zookeeper) SERVERS [OPTIONS] PATH -- PROGRAM...",
-        description="Run a program only while this copy leads.",
+        description="Run a program only while this copy of it is the elected leader.",
         epilog=_HELP,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )

@@ -27,6 +27,7 @@ class Preset:
         options: Options of the protocol that differ from its defaults.
         source: Where the numbers are documented.
         differs: How the real system differs from the model with these options.
+        for_clients: The protocol by which the system's clients elect a leader, if they can.
         uses_tcp: Whether the system's messages travel over TCP.
         log_options: Further options for ``make(log=True)``.
         translate: The function that converts the system's own settings to options, if the preset
@@ -38,6 +39,7 @@ class Preset:
     options: Mapping[str, Any]
     source: str
     differs: str = ""
+    for_clients: str = ""
     uses_tcp: bool = True
     log_options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
     translate: Callable[..., dict[str, Any]] | None = dataclasses.field(default=None, repr=False)
@@ -247,6 +249,7 @@ presets: Mapping[str, Preset] = _Presets(
         ),
         "etcd": Preset(
             system="etcd 3.5 and later",
+            for_clients="etcd_recipe",
             protocol="raft",
             options=_etcd_options(),
             translate=_etcd_options,
@@ -296,6 +299,7 @@ presets: Mapping[str, Preset] = _Presets(
         ),
         "zookeeper": Preset(
             system="Apache ZooKeeper 3.9, its own leader",
+            for_clients="zk_recipe",
             protocol="zab",
             options=_zookeeper_options(),
             translate=_zookeeper_options,

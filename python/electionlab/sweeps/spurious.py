@@ -288,8 +288,6 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
             "A month has rarer delays than most measurements. Samples of a delay end at their "
             "longest, but histograms and percentiles get a log-normal tail."
         )
-    if faults:
-        yield "Frequent elections are counted. Otherwise each cause is estimated alone and added."
     missing = [kind for kind in ("pauses", "outages") if kind not in kinds]
     unasked = f"{listed(missing)} (none were given in actions), and " if missing else ""
     yield f"Left out: {unasked}disks under load."

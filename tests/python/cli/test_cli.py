@@ -564,3 +564,15 @@ def test_the_summary_lists_three_failovers_and_counts_them_all() -> None:
     out = call("run", "raft", "-q", *crashes).stdout
     assert out.count(" lost at ") == 3
     assert "5 failovers" in out
+
+
+@pytest.mark.parametrize(("name", "other"), [("zookeeper", "zk_recipe"), ("etcd", "etcd_recipe")])
+def test_a_product_with_two_elections_names_the_other_one(name: str, other: str) -> None:
+    assert other in call("run", name, "--quiet").stdout.splitlines()[0]
+    assert other not in str(document("run", name))
+
+
+def test_a_message_whose_fields_are_all_empty_is_printed_without_them() -> None:
+    printed = call("run", "bully", "-n", "3", "--crash", "3@100ms").stdout
+    assert "node 2 sends Election to node 3" in printed
+    assert "node 2 sends Election(missed 3) to node 3" in printed

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import re
 import shlex
 import sys
@@ -9,6 +10,7 @@ import sysconfig
 from pathlib import Path
 from typing import Any
 
+import matplotlib.pyplot as plt
 import pytest
 from typer.testing import CliRunner
 
@@ -17,6 +19,7 @@ from electionlab._util import system
 from electionlab.cli import app, demo
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies import fig16
+from tests.support import ROOT
 
 
 @pytest.mark.slow
@@ -81,7 +84,7 @@ def test_the_next_steps_name_the_programs_by_path_unless_the_shell_finds_them(
     monkeypatch.setattr(sysconfig, "get_path", lambda _: str(scripts))
 
     def launcher() -> list[Path]:
-        step = demo.next_steps(Path("out"))["your own Raft"]
+        step = demo.next_steps(Path("out"))["open the notebooks"][0]
         return [Path(word) for word in shlex.split(step.replace("\\", "/"))[:-2]]
 
     assert launcher() == [Path(sys.executable), Path("-m"), Path("electionlab")]
@@ -90,6 +93,29 @@ def test_the_next_steps_name_the_programs_by_path_unless_the_shell_finds_them(
     assert launcher() == [Path("my env/bin", program)]
     monkeypatch.setenv("PATH", str(scripts))
     assert launcher() == [Path("electionlab")]
+
+
+def test_in_a_clone_two_commands_open_the_notebooks_and_neither_builds_the_package(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.chdir(ROOT)
+    monkeypatch.setattr(importlib.util, "find_spec", lambda _: None)
+    install, start = demo.next_steps(Path("out"))["open the notebooks"]
+    project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
+    extra = re.findall(r'"(\w+)', re.findall(r"^notebook = .*", project, re.M)[0])
+    assert sorted(install.partition(" install ")[2].split()) == extra
+    assert Path(start.split()[-1]).exists()
+
+
+def test_the_demos_sweep_is_the_one_of_the_readme(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    exec(demo.SWEEP_SCRIPT, {})
+    plt.close("all")
+    assert (tmp_path / "timeouts.png").exists()
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    assert re.findall(r"ranges = .*?savefig.*?\n", readme, re.S)[0] in demo.SWEEP_SCRIPT
 
 
 @pytest.mark.parametrize("name", PROTOCOLS)

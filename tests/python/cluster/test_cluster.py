@@ -729,3 +729,12 @@ def test_a_node_that_has_not_started_does_not_print_as_down() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.crash(2)
     assert ["down" in row for row in repr(cluster.nodes).splitlines()[1:]] == [False, True, False]
+
+
+@pytest.mark.parametrize("protocol", [el.Bully, el.Ring, el.Raft, el.MultiPaxos])
+def test_the_repr_of_a_cluster_with_split_brain_names_all_leaders(protocol: Any) -> None:
+    cluster = el.Cluster(protocol(5), seed=1, initial_leader=5)
+    cluster.partition([1, 2, 3], [4, 5])
+    cluster.run(until=2000)
+    assert len(cluster.acting_leaders) == 2
+    assert f"acting_leaders={cluster.acting_leaders}" in repr(cluster)
