@@ -308,32 +308,35 @@ def redirect(app: Any, page: str, template: str, context: dict[str, Any], tree: 
 
 # --- the menu, and accessibility ------------------------------------------------------------------
 
-MENU_ENTRY = re.compile(r'^( *)- \[(.*)\]\((\S+)\.md(?: "(\S+)")?\)$', re.M)
+MENU_ENTRY = re.compile(r'^( *)[-|] \[(.*?)\]\((\S+)\.md(?: "(\S+)")?\)', re.M)
+#: The pages whose lists and tables of links make up the menu.
+INDEXES = (root_doc, "docs/protocols/index", "docs/reference/index", "docs/validation/index")
 #: The pages below which the menu lists the numbered files of their folder.
 NUMBERED = ("notebooks/README", "docs/teaching/solutions/index")
 
 
 def add_menu(app: Any, page: str, source: list[str]) -> None:
-    """Appends a page's part of the menu, which the nested lists of docs/index.md describe."""
+    """Appends a page's part of the menu, which the `INDEXES` describe."""
 
     def append(entries: list[str], option: str = "") -> None:
         if entries:
             source[0] += "\n".join(["\n```{toctree}", ":hidden:", option, "", *entries, "```\n"])
 
-    contents = Path(app.srcdir, f"{root_doc}.md")
-    app.env.note_dependency(str(contents))
     if page in NUMBERED:
         append(["[0-9]*"], ":glob:")
-    for section in contents.read_text(encoding="utf-8").split("\n## ")[1:]:
-        entries, above = [], None
-        for indent, title, path, live in MENU_ENTRY.findall(section):
-            name = posixpath.normpath(f"docs/{path}")
-            target = f"site://course/{live}" if live else f"/{name}"
-            if not indent:
-                above = name
-            if page == (above if indent else root_doc):
-                entries.append(target if indent else f"{title} <{target}>")
-        append(entries, f":caption: {section.splitlines()[0]}" if page == root_doc else "")
+    for index in app.env.found_docs.intersection(INDEXES):
+        contents = Path(app.srcdir, f"{index}.md")
+        app.env.note_dependency(str(contents))
+        for section in contents.read_text(encoding="utf-8").split("\n## "):
+            entries, above = [], None
+            for indent, title, path, live in MENU_ENTRY.findall(section):
+                name = posixpath.normpath(posixpath.join(posixpath.dirname(index), path))
+                target = f"site://course/{live}" if live else f"/{name}"
+                if not indent:
+                    above = name
+                if page == (above if indent else index):
+                    entries.append(target if indent else f"{title.replace('`', '')} <{target}>")
+            append(entries, f":caption: {section.splitlines()[0]}" if page == root_doc else "")
 
 
 def link_menu(app: Any, page: str, template: str, context: dict[str, Any], tree: Any) -> None:

@@ -25,6 +25,14 @@ def test_dead_links_missing_images_and_unlisted_pages_fail_the_build(tmp_path: P
         assert warning in built.stderr
 
 
+def test_the_menu_reaches_every_page(site: Path) -> None:
+    page = (site / "docs/glossary.html").read_text(encoding="utf-8")
+    menu = page.partition('class="sidebar-tree"')[2].partition("</aside>")[0]
+    reached = {(site / "docs" / link).resolve() for link in re.findall(r'href="([^"#]+)', menu)}
+    pages = {path.resolve() for path in site.glob("docs/**/*.html")}
+    assert sorted(path.stem for path in pages - reached) == ["glossary", "index"]
+
+
 def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
     pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
     assert 'src="../course/students/stories.html#only=3"' in pages["02_raft_step_by_step"]

@@ -12,7 +12,16 @@ from electionlab.studies.soak_testing.configurations import CONFIGURATIONS
 from tests.support import ROOT
 
 #: The pages that cover several protocols.
-OVERVIEWS = ("compare", "coordination", "detectors", "matrix", "paxos_family", "rings", "services")
+OVERVIEWS = (
+    "compare",
+    "coordination",
+    "detectors",
+    "index",
+    "matrix",
+    "paxos_family",
+    "rings",
+    "services",
+)
 PAGES = sorted(
     page for page in (ROOT / "docs" / "protocols").glob("*.md") if page.stem not in OVERVIEWS
 )
