@@ -48,10 +48,10 @@ def command(line: str) -> None:
         small_png.write(drawn.read_bytes(), DOCS.parent / target)
 
 
-def example(page: str, containing: str) -> dict[str, Any]:
+def example(page: str, containing: str, **known: Any) -> dict[str, Any]:
     """Runs the first example on a page that contains a text, and returns its variables."""
     blocks = re.findall(r"```python\n(.*?)```", (DOCS / page).read_text(encoding="utf-8"), re.S)
-    variables: dict[str, Any] = {"el": el}
+    variables: dict[str, Any] = {"el": el, **known}
     exec(
         re.sub(r".*(savefig|to_html).*", "", next(b for b in blocks if containing in b)), variables
     )
@@ -60,7 +60,8 @@ def example(page: str, containing: str) -> dict[str, Any]:
 
 def readme() -> None:
     keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot())
-    keep("timeouts", example("../README.md", "timeouts.png")["result"].plot())
+    keep("quorum", example("../README.md", "plot_votes")["cluster"].trace.plot_votes())
+    keep("timeouts", example("../README.md", "timeouts.png")["result"].plot_histogram())
 
 
 def stepping() -> None:
@@ -82,14 +83,15 @@ def first_page() -> None:
     keep("thumbnails/script", ax, dpi=220)
 
     result = example("../README.md", "timeouts.png")["result"]
-    ax = result.plot(ax=Figure((5, 3.3), layout="constrained").subplots())
-    low, high = result.best.values["election_timeout_ms"]
-    write_title(ax, f"{low}-{high} ms is the fastest stable range", "")
+    ax = result.plot_histogram(ax=Figure((5, 3.3), layout="constrained").subplots())
+    write_title(ax, "A narrow range of timeouts splits the vote", "")
     keep("thumbnails/sweep", ax, dpi=220)
 
 
 def research() -> None:
-    keep("regions", example("guides/research.md", "regions.pdf")["study"].plot())
+    first = example("guides/research.md", "tradeoff.png")
+    keep("tradeoff", first["result"].plot())
+    keep("regions", example("guides/research.md", "regions.pdf", **first)["study"].plot())
 
 
 def runs() -> None:
@@ -104,7 +106,7 @@ def cases() -> None:
     for name in re.findall(
         r"images/case_(\w+)", (DOCS / "teaching/cases.md").read_text(encoding="utf-8")
     ):
-        keep(f"case_{name}", el.classroom.cases[name].run().plot()[0])
+        keep(f"case_{name}", el.classroom.cases[name].run().plot())
 
 
 def checker() -> None:
@@ -136,7 +138,7 @@ def reproductions() -> None:
 
 
 def compare() -> None:
-    result = el.compare()
+    result = el.compare("all")
     keep("compare", plot.plot_guarantees(result))
     keep("compare_failover_time", plot.plot_failover_times(result))
     keep("compare_cost", plot.plot_costs(result))
