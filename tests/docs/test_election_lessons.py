@@ -276,7 +276,8 @@ def test_the_raft_in_python_has_the_failover_times_of_the_engines() -> None:
         [trials["agreed_ms"] for trials in run.crashes]
         for run in (book, changed["timeouts = (150, 300)"])
     )
-    assert book.gap.low < 0 < book.gap.high
+    for run in (book, changed["timeouts = (150, 300)"]):
+        assert run.gap.low < 0 < run.gap.high
     assert stats.ks_2samp(*narrow).pvalue > 0.01
     assert stats.ks_2samp(*wide).pvalue > 0.01
     assert stats.ks_2samp(narrow[0], wide[1]).pvalue < 1e-6

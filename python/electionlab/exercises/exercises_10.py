@@ -95,9 +95,9 @@ def _ring_mistake(cluster: Cluster, order: list[int]) -> str:
         return f"node {highest} never becomes the leader"
     for node in order:
         if nodes[node].leader != highest:
-            return f"node {node} never notes in its memory that node {highest} leads"
+            return f"node {node} ends with leader={nodes[node].leader}, but node {highest} has won"
         if node != highest and nodes[node].role != "follower":
-            return f"node {node} knows the leader, but never becomes a follower"
+            return f"node {node} knows the leader, but its role is still {nodes[node].role!r}"
     hops = run_election(PROTOCOLS["chang_roberts"](nodes=order)).messages["Election"]
     # The last node may as well keep the announcement from the winner.
     for kind, allowed in (("Election", [hops]), ("Coordinator", [len(order), len(order) - 1])):

@@ -242,13 +242,13 @@ def test_exactly_one_delay_is_the_shortest_that_breaks_bully() -> None:
         ("message.number > ctx.node", "message.number < ctx.node", "not the highest"),
         ("message.number > ctx.node", "message.number >= ctx.node", "keep going around"),
         (" and message.number != ctx.node", "", "Coordinator messages keep going"),
-        ('self.pass_on(ctx, "Coordinator", ctx.node)', "pass", "never notes"),
-        ("leader=message.number", "leader=sender", "never notes"),
-        ('role="follower", ', "", "never becomes a follower"),
+        ('self.pass_on(ctx, "Coordinator", ctx.node)', "pass", "leader=None"),
+        ("leader=message.number", "leader=sender", "node 2 ends with leader=1"),
+        ('role="follower", ', "", "still 'candidate'"),
         ('role="leader", ', "", "never becomes the leader"),
         ('self.pass_on(ctx, "Coordinator", ', 'ctx.broadcast("Coordinator", number=', "next in"),
         ('"Election", ctx.node)', '"Election", max(self.labels))', "the rules call for"),
-        ("message.number > ctx.node", "message.id > ctx.node", "AttributeError in line 18"),
+        ("message.number > ctx.node", "message.id > ctx.node", "AttributeError in line 19"),
     ],
 )
 def test_a_mistake_in_the_ring_is_named(old: str, new: str, said: str) -> None:
