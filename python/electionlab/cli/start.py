@@ -227,8 +227,6 @@ def run(
         one_leader_at_a_time=one_leader,
         seed=seed,
     )
-    if not as_json and (note := preset_note(target)):
-        typer.echo(note)
     for warning in setup_warnings(chosen, cluster.config):
         typer.echo(f"Warning: {warning}", err=True)
     for _, action in actions:
@@ -255,6 +253,8 @@ def run(
             typer.echo(f"Warning: the run ended before --{kind} at {at_ms:g} ms", err=True)
     if trace is not None:
         write_file("trace", trace, cluster.trace.save)
+    if not as_json and (note := preset_note(target)):
+        typer.echo(note)
     report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
 
 

@@ -117,7 +117,7 @@ def test_a_result_says_where_the_initial_leader_is_elected(tmp_path: Path) -> No
     el.sweep(el.Raft(["a", "b", "c"]), over, trials=3).to_parquet(path := tmp_path / "r.parquet")
     result = Sweep.read_parquet(path)
     for describe in (repr, str, caption):
-        assert "elected in each trial at 1 point" in describe(result)
+        assert "elected in each trial at 1 of 2 points" in describe(result)
         assert "in each trial" not in describe(result[0])
 
 

@@ -307,7 +307,7 @@ class Comparison:
         for name in self.protocols:
             if unfinished := self._unfinished_text(name):
                 notes.append(f'{name}: {unfinished} did not finish; ">" marks a lower bound.')
-        return [*notes, self.heading]
+        return notes
 
     def _warnings(self) -> list[str]:
         return [f"Not on equal terms. {text}" for text in self.differences.values()]
@@ -317,9 +317,9 @@ class Comparison:
         rows += [[name, *self._cells(name)] for name in self.protocols]
         above, below = (
             "\n".join(line for text in texts for line in wrapped(text, 104, indent="  "))
-            for texts in (self._warnings(), self._notes())
+            for texts in ([*self._warnings(), self.heading], self._notes())
         )
-        return "\n\n".join(filter(None, (above, aligned(rows), below)))
+        return "\n\n".join((above, aligned(rows), below))
 
     __repr__ = __str__
 
@@ -411,7 +411,7 @@ class Comparison:
     def _repr_html_(self) -> str:
         above = "".join(f"<p><b>{html.escape(text)}</b></p>" for text in self._warnings())
         below = "<br>".join(map(html.escape, self._notes()))
-        return f"{above}{self.table().to_html()}<p>{below}</p>"
+        return f"{above}<p>{html.escape(self.heading)}</p>{self.table().to_html()}<p>{below}</p>"
 
 
 def _measurement_text(one: Measurement) -> str:
