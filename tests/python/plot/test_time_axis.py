@@ -140,7 +140,7 @@ def test_the_plain_plot_gives_an_election_in_a_long_run_room(family: Any) -> Non
 
 
 def test_the_two_runs_of_a_timed_exhibit_share_an_even_axis() -> None:
-    panels = el.museum.run("no-prevote").plot(ax=[axes(), axes()])
+    el.museum.run("no-prevote").plot(ax=(panels := [axes(), axes()]))
     assert [ax.get_xscale() for ax in panels] == ["linear", "linear"]
 
 

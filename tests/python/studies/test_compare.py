@@ -309,7 +309,9 @@ def test_pre_vote_is_about_as_fast_as_plain_raft() -> None:
     found = compare([el.Raft(5, pre_vote=True), "raft"], **FEW)
     first, second = (found.measurement(n, "failover_ms_p50").value for n in found.protocols)
     assert first == pytest.approx(second, rel=0.3)
-    assert str(found).splitlines()[0].split() == " ".join(REQUIREMENTS).split()
+    assert not found.differences
+    table = str(found).split("\n\n")[1]
+    assert table.splitlines()[0].split() == " ".join(REQUIREMENTS).split()
 
 
 def test_the_others_follow_a_protocol_with_its_own_size_and_timeout() -> None:
