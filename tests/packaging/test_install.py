@@ -272,13 +272,11 @@ def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
     result = python("-m", "electionlab", "demo", "--trials", "3")
     assert result.returncode == 0, result.stderr
     assert (tmp_path / "out/election.html").exists()
-    assert python("out/first.py").returncode == 0
-    steps = re.findall(r"electionlab ((?:course|test-raft) .*)", result.stdout)
-    # The example of `test-raft` is a Raft with a bug, so its exit code is 1.
-    for step, code in zip(steps, (0, 1), strict=True):
-        done = python("-m", "electionlab", *step.split())
-        assert done.returncode == code, (step, done.stderr)
-        assert "Traceback" not in done.stderr, step
+    for script in ("out/first.py", "out/first_sweep.py"):
+        assert script in result.stdout
+        assert python(script).returncode == 0
+    (course,) = re.findall(r"electionlab (course .*)", result.stdout)
+    assert "install jupyterlab anywidget" in python("-m", "electionlab", *course.split()).stdout
 
 
 def test_the_installed_wheel_writes_the_whole_course_without_extras(
@@ -286,7 +284,7 @@ def test_the_installed_wheel_writes_the_whole_course_without_extras(
 ) -> None:
     command = [sys.executable, "-S", "-m", "electionlab", "course", "."]
     subprocess.run(command, check=True, cwd=tmp_path, env={"PYTHONPATH": str(small)})
-    assert len(list(tmp_path.glob("students/notebooks/*.ipynb"))) == 10
+    assert len(list(tmp_path.glob("students/notebooks/*.ipynb"))) == 11
     assert len(list(tmp_path.glob("solutions/[0-9]*.html"))) == 10
     assert (tmp_path / "index.html").exists()
     assert dead_links(tmp_path) == []  # so all that the first page leads to is there

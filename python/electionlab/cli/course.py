@@ -8,7 +8,6 @@ from typing import Annotated
 import typer
 
 from electionlab._util import system
-from electionlab._util.text import counted
 from electionlab.classroom.course import write_course
 from electionlab.cli.shell import jupyter_commands
 
@@ -36,7 +35,7 @@ def course(
         if not fresh[path]:
             typer.echo(f"kept your {path}, which differs; rename it to get a fresh copy")
     students = folder / "students"
-    typer.echo(f"Wrote {counted(sum(fresh.values()), 'file')}.")
+    typer.echo(f"The course is ready, with {len(fresh)} files.")
     typer.echo(f"Open in a browser:  {folder / 'index.html'}")
     typer.echo(f"Hand out:           {students} (the solutions are outside that folder)")
     notebooks = system.shell_word(str(students / "notebooks"))

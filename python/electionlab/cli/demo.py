@@ -173,7 +173,7 @@ def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
         simulated = f"over {duration(fig16.HORIZON_MS)}" if math.isinf(median) else duration(median)
         yield f"{curve + ' ms':<10} {simulated:>12} {duration(paper):>12}"
     yield "Here, the delays of disks and links are fitted to the paper (electionlab study fig16)."
-    yield "el.sweep uses other delays by default, so it finds narrow ranges much slower."
+    yield "el.sweep uses other delays by default, with which narrow ranges take much longer."
 
 
 def fail_over(name: str, *, seed: int) -> Cluster:
@@ -199,8 +199,7 @@ def next_steps(out: Path) -> dict[str, list[str]]:
     """Returns shell commands for the three uses. They work in this folder and environment."""
     python, tour = program_command("python"), Path("notebooks", notebooks()[0].name)
     if tour.exists():  # in a clone
-        *install, start = jupyter_commands()
-        teach = [*install, f"{start}  # and open {tour}"]
+        teach = [*jupyter_commands(), f"(in JupyterLab, open {tour})"]
     else:
         teach = [f"{program_command('electionlab')} course {shell_path(out / 'course')}"]
     return {

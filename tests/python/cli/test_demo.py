@@ -100,11 +100,11 @@ def test_in_a_clone_two_commands_open_the_notebooks_and_neither_builds_the_packa
 ) -> None:
     monkeypatch.chdir(ROOT)
     monkeypatch.setattr(importlib.util, "find_spec", lambda _: None)
-    install, start = demo.next_steps(Path("out"))["open the notebooks"]
+    install, _, hint = demo.next_steps(Path("out"))["open the notebooks"]
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     extra = re.findall(r'"(\w+)', re.findall(r"^notebook = .*", project, re.M)[0])
     assert sorted(install.partition(" install ")[2].split()) == extra
-    assert Path(start.split()[-1]).exists()
+    assert Path(hint.split()[-1].rstrip(")")).exists()
 
 
 def test_the_demos_sweep_is_the_one_of_the_readme(
