@@ -74,7 +74,6 @@ Facts SessionOptions::facts() const {
             .election_time = tick * 2 + connect_timeout.max,
             .members_talk = false,
             .timers_drift = ping_interval.max.ns > 0,
-            .periods = {tick},
             .reply_timeout = {connect_timeout.max, "connect_timeout_ms"},
             .deadlines = ping.min == ping.max ? Deadlines{.reply = read_timeout()}
                                               : Deadlines{.request = read_timeout() - ping.max}};
@@ -82,7 +81,7 @@ Facts SessionOptions::facts() const {
 
 Duration SessionOptions::usual_tick() const {
     const Duration least{(session_timeout.ns + 19) / 20};
-    // Round up, because a session would last a seventh tick if six were a nanosecond too short.
+    // Round up, so that six ticks leave no remainder.
     return std::max(least, std::min(Duration{(session_timeout.ns + 5) / 6}, seconds(2)));
 }
 
@@ -370,12 +369,23 @@ void Service::end_session(SessionId session) {
     fire(changes);
 }
 
-void Service::tick() {
+// ZooKeeper rounds "now + timeout" up to its next tick (ExpiryQueue.update). We cannot read a
+// clock, which stands still in the checker. So we count down the timeout's whole ticks, and then
+// wait for its remainder. That gives exactly the expiries of a server whose ticks come that much
+// later.
+TimerSpec Service::tick() {
+    const Duration remainder = options_.remainder();
+    const bool has_waited = std::exchange(connection_table_.awaits_remainder, false);
     std::vector<SessionId> silent;
     for (Connection& c : connection_table_.connections) {
-        if (--c.ticks_left == 0) {
+        c.ticks_left -= has_waited ? 0 : 1;
+        if (c.ticks_left == 0) {
             silent.push_back(c.session);
         }
+    }
+    if (!silent.empty() && remainder.ns > 0 && !has_waited) {
+        connection_table_.awaits_remainder = true;
+        return TimerSpec::fixed(remainder);
     }
     for (const SessionId session : silent) {
         const NodeId client = db_.find_session(session)->client;
@@ -389,6 +399,7 @@ void Service::tick() {
             work_.sends.emplace_back(client, ConnectionClosed{session, number});
         }
     }
+    return TimerSpec::fixed(has_waited ? options_.tick - remainder : options_.tick);
 }
 
 void Service::admit(NodeId client, const std::vector<Op>& ephemerals, std::vector<Watch> watches) {

@@ -297,12 +297,19 @@ struct SessionOptions {
 
     /// Returns ZooKeeper's tick of 2 s, or the nearest that gives the session 6 to 20 ticks.
     [[nodiscard]] Duration usual_tick() const;
-    /// Returns the number of ticks after which a silent session expires. It is the session timeout
-    /// in ticks, rounded up, plus one. The extra tick is needed because the first tick may come
+    /// Returns the number of ticks that a silent session counts down. It is the whole ticks of the
+    /// session timeout, plus one. The extra tick is needed because the first tick may come
     /// immediately after the client's last message.
     [[nodiscard]] std::int64_t session_ticks() const {
-        return (session_timeout.ns + tick.ns - 1) / tick.ns + 1;
+        // A tick such as a sixth of the timeout was rounded up, by less than 1 ns for each of 20.
+        return (session_timeout.ns + 19) / tick.ns + 1;
     }
+    /// Returns the part of the session timeout that is left after its whole ticks.
+    [[nodiscard]] Duration remainder() const {
+        return std::max(Duration{}, session_timeout - tick * (session_ticks() - 1));
+    }
+    /// The server started at some earlier time, so its ticks have no fixed phase to the pings.
+    [[nodiscard]] TimerSpec first_tick() const { return {Duration{}, tick}; }
     /// Returns how long the client waits for a silent service before it drops the connection. As in
     /// ZooKeeper's client, this is 2/3 of the session timeout. By default, the client pings twice
     /// within that time.
@@ -368,7 +375,7 @@ struct Connection {
     std::int64_t number = 0;
     std::int64_t taken = 0;       ///< the sequence number (xid) of the last request handled
     std::int64_t sent = 0;        ///< the sequence number of the last reply or event sent
-    std::int64_t ticks_left = 0;  ///< the ticks until the session expires
+    std::int64_t ticks_left = 0;  ///< the ticks until only the timeout's remainder is left
     std::vector<Watch> watches;
     EL_FIELDS(Connection, session, number, taken, sent, ticks_left, watches)
 };
@@ -376,7 +383,8 @@ struct Connection {
 /// The volatile state of the service, which is lost in a crash.
 struct ConnectionTable {
     std::vector<Connection> connections;  ///< one for each session, sorted by session id
-    EL_FIELDS(ConnectionTable, connections)
+    bool awaits_remainder = false;        ///< see `Service::tick`
+    EL_FIELDS(ConnectionTable, connections, awaits_remainder)
 };
 
 /// The messages, trace notes and disk write that the service requests while it handles one event.
@@ -398,8 +406,9 @@ class Service {
     /// timeout.
     void start();
     void receive(NodeId client, const ToService& message);
-    /// Advances one tick, and expires the sessions that have been silent for too long.
-    void tick();
+    /// Advances one tick, and expires the sessions that have been silent for too long. Returns the
+    /// timeout after which it must be called again.
+    TimerSpec tick();
     /// Sets up a session for a client that is already connected when the simulation starts. The
     /// session gets the given ephemeral znodes and watches.
     void admit(NodeId client, const std::vector<Op>& ephemerals, std::vector<Watch> watches);

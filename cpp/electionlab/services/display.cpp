@@ -1,9 +1,11 @@
 #include "electionlab/services/display.h"
 
 #include <algorithm>
-#include <cmath>
 #include <map>
 #include <set>
+
+#include "electionlab/core/distribution.h"
+#include "electionlab/services/coordination.h"
 
 namespace electionlab {
 
@@ -82,15 +84,19 @@ void add_znodes(ShownNode& service) {
     for (const ShownField& session : state["disk.service.sessions"].items()) {
         clients[session["id"].number()] = session["client"].node();
     }
-    // A session expires at the tick that uses up its `ticks_left`.
-    const double tick = state["options.tick_ms"].ms();
-    const double total = (std::ceil(state["options.session_timeout_ms"].ms() / tick) + 1) * tick;
+    // A session expires when its `ticks_left` and then the timeout's remainder have passed.
+    const coordination::SessionOptions options{
+        .session_timeout = duration_from_ms(state["options.session_timeout_ms"].ms(), ""),
+        .tick = duration_from_ms(state["options.tick_ms"].ms(), "")};
+    const double tick = options.tick.to_ms(), total = options.session_timeout.to_ms() + tick;
+    const double extra =
+        state["memory.connection_table.awaits_remainder"] ? 0 : options.remainder().to_ms() - tick;
     std::map<std::int64_t, Countdown> countdowns;
     std::map<std::string, std::vector<NodeId>> watchers;
     for (const ShownField& connection : state["memory.connection_table.connections"].items()) {
         const std::int64_t session = connection["session"].number();
         if (const ShownField next_tick = state["timers.tick"]) {
-            countdowns[session] = {next_tick.ms() + (connection["ticks_left"].ms() - 1) * tick,
+            countdowns[session] = {next_tick.ms() + connection["ticks_left"].ms() * tick + extra,
                                    total};
         }
         for (const ShownField& watch : connection["watches"].items()) {

@@ -177,7 +177,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         faults=_ONE_PAUSE,
         timing=_PUNCTUAL_TIMING,
         initial_leader=1,
-        length=44,
+        length=38,
     ),
     exhibit(
         """
@@ -202,7 +202,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         faults=Budget(reboots=1),
         timing=_PUNCTUAL_TIMING,
         initial_leader=1,
-        length=47,
+        length=38,
     ),
     exhibit(
         """
@@ -252,7 +252,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         faults=_ONE_PAUSE,
         timing=_PUNCTUAL_TIMING,
         initial_leader=1,
-        length=53,
+        length=47,
     ),
     exhibit(
         """

@@ -272,6 +272,27 @@ TEST_CASE("coordination: a session ends after its timeout, at the next tick, and
     CHECK(b.sent<Expired>()[0].second.session == session);
 }
 
+TEST_CASE("coordination: a timeout of two and a half ticks is not rounded up twice",
+          "[coordination]") {
+    for (const bool pings_at_last : {false, true}) {
+        Bench b;
+        b.options.session_timeout = ms(125);
+        const SessionId session = b.connect(1);
+        // The first tick comes at once, so this is the shortest silence that ends a session.
+        Duration silence{};
+        for (int i = 0; i < 3; ++i) {
+            silence = silence + b.service().tick().min;
+            REQUIRE(b.db.find_session(session) != nullptr);
+        }
+        CHECK(silence == ms(125));
+        if (pings_at_last) {
+            b.ping(1);
+        }
+        CHECK(silence + b.service().tick().min == ms(150));  // the ticks keep their period
+        CHECK((b.db.find_session(session) != nullptr) == pings_at_last);
+    }
+}
+
 TEST_CASE("coordination: closing a session removes its ephemerals at once", "[coordination]") {
     Bench b;
     const SessionId session = b.connect(1);

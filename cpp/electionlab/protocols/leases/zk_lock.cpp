@@ -157,7 +157,7 @@ void ZkLock::start_service(State& s, const Context& ctx, NodeId leader, Effects&
         }
     }
     apply_effects(work, effects);
-    effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
+    effects.set_timer(Timer::tick, ctx.options.sessions.first_tick());
 }
 
 void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects) {
@@ -185,9 +185,9 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
 void ZkLock::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     if (timer == Timer::tick) {
         ServiceEffects work;
-        Service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work).tick();
+        Service service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work);
+        effects.set_timer(Timer::tick, service.tick());
         apply_effects(work, effects);
-        effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
         return;
     }
     Memory& m = s.memory;

@@ -188,7 +188,7 @@ void ZkRecipe::start_service(State& s, const Context& ctx, NodeId leader, Effect
         service.admit(node, {znode}, warm_watches(place, ctx, ctx.options.watch));
     }
     apply_effects(work, effects);
-    effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
+    effects.set_timer(Timer::tick, ctx.options.sessions.first_tick());
 }
 
 void ZkRecipe::start_in_the_queue(State& s, const Context& ctx, Effects& effects) {
@@ -212,9 +212,9 @@ void ZkRecipe::start_in_the_queue(State& s, const Context& ctx, Effects& effects
 void ZkRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     if (timer == Timer::tick) {
         ServiceEffects work;
-        Service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work).tick();
+        Service service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work);
+        effects.set_timer(Timer::tick, service.tick());
         apply_effects(work, effects);
-        effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
         return;
     }
     ClientEffects work;
