@@ -170,7 +170,7 @@ class Run:
             stages = self.stages(lost, following)
             elected = stages["elected_ms"]
             wins = [self.first(self.is_led, i, following) for i in self.losses if i >= lost]
-            last_win = max(filter(None, wins), default=None)
+            last_win = stages["agreed_ms"] or max(filter(None, wins), default=None)
             yield {
                 "lost_ms": self.ms(0, self.began(lost)),
                 "leader": self.incumbents[lost - 1],

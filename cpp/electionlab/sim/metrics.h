@@ -28,6 +28,7 @@ struct Failover {
     Instant followed = Instant::never();
     /// The time at which all live members that reach the new leader followed it.
     Instant agreed = Instant::never();
+    /// The leader on which the members agreed, or until then the first one that was elected.
     NodeId successor = no_node;
     /// Which loss of an incumbent this was, from 1. A blip, which nobody noticed, leaves a gap.
     std::uint32_t number = 0;

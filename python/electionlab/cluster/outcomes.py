@@ -402,12 +402,13 @@ class Failover:
         lost_ms: When the leader stopped acting or was cut off, in ms since the start.
         leader: The leader that was lost.
         by_fault: True if it crashed, was paused or was cut off, and False if it stepped down.
-        successor: The next leader, or None if there is none yet. It is the old leader if that
-            came back after the loss was noticed, or was elected again.
+        successor: The next leader on which the members agreed. Until they do, it is the first one
+            that was elected, or None. It is the old leader if that came back after the loss was
+            noticed, or was elected again.
         detection_ms: The time from the loss until a node gave up on the leader.
-        election_ms: The time from the detection until the successor led.
-        elected_ms: The time from the loss until the successor led.
-        followed_ms: The time from the loss until a quorum followed the successor. It is None
+        election_ms: The time from the detection until a node led again.
+        elected_ms: The time from the loss until a node led again.
+        followed_ms: The time from the loss until a quorum followed a leader again. It is None
             where a service elects.
         agreed_ms: The time from the loss until every live member that reached it followed it.
     """
