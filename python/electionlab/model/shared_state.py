@@ -62,8 +62,9 @@ def _differ(a: Any, b: Any) -> bool:
 
 def _global_generators() -> dict[str, Any]:
     states: dict[str, Any] = {"random": random.getstate()}
-    if numpy_random := sys.modules.get("numpy.random"):
-        states["numpy.random"] = pickle.dumps(numpy_random.get_state(legacy=False))
+    # The module lacks this function while another thread is still importing it.
+    if get_state := getattr(sys.modules.get("numpy.random"), "get_state", None):
+        states["numpy.random"] = pickle.dumps(get_state(legacy=False))
     return states
 
 
