@@ -47,7 +47,7 @@ CASES = {
         el.Raft(3), lossy(0.05, links={(1, 2): el.Link(loss_probability=0.06)}), 20
     ),
     "etcd, TCP, 15 % loss": Case(ETCD.make(3), lossy(0.15, **TCP), 30),
-    "Zab, TCP, 0.5 % loss": Case(el.Zab(3), lossy(0.005, **TCP), 5),
+    "Zab, TCP, 3 % loss": Case(el.Zab(3), lossy(0.03, **TCP), 5),
     "MultiPaxos, 5 % loss": Case(el.MultiPaxos(3), lossy(0.05), 20),
     "Viewstamped, 5 % loss": Case(el.Viewstamped(3), lossy(0.05), 20),
     "HeartbeatElection, 5 % loss": Case(el.HeartbeatElection(3), lossy(0.05), 20),

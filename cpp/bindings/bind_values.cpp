@@ -26,6 +26,13 @@ void bind_values(py::module_& m) {
         },
         py::arg("link"), "Raises ValueError if a link's settings are invalid.");
     m.def(
+        "first_resend_ms",
+        [](const py::object& value, double streamed_ms) {
+            const Link link = Link::from_value(from_python(value, "link"), Link{}, "");
+            return link.first_resend(duration_from_ms(streamed_ms, "streamed_ms")).to_ms();
+        },
+        py::arg("link"), py::arg("streamed_ms"), "Returns what a first loss costs on a TCP link.");
+    m.def(
         "check_machine",
         [](const py::object& value) {
             (void)NodeConfig::from_value(from_python(value, "machine"), NodeConfig{}, "");

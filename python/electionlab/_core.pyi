@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'exchange_at_once', 'facts', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'own_epoch', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_metrics', 'trial_totals', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'exchange_at_once', 'facts', 'first_resend_ms', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'own_epoch', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_metrics', 'trial_totals', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -713,6 +713,10 @@ def exchange_at_once(stdin: typing.SupportsInt | typing.SupportsIndex, stdout: t
 def facts(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> typing.Any:
     """
     What a protocol declares about its behaviour. See electionlab.protocols.Protocol.facts.
+    """
+def first_resend_ms(link: typing.Any, streamed_ms: typing.SupportsFloat | typing.SupportsIndex) -> float:
+    """
+    Returns what a first loss costs on a TCP link.
     """
 def homework_goals() -> dict[str, typing.Any]:
     """

@@ -14,6 +14,7 @@ EL_SMALL Value Facts::to_value() const {
     }
     return Value::Dict{{"usual_leader", enum_name(usual_leader)},
                        {"heartbeat_interval_ms", time(heartbeat_interval)},
+                       {"streams_heartbeats", streams_heartbeats},
                        {"time_scale_ms", time(time_scale)},
                        {"election_time_ms", time(election_time)},
                        {"detection_timer", name(detection_timer)},

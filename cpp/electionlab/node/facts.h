@@ -87,6 +87,9 @@ struct Facts {
     UsualLeader usual_leader = UsualLeader::unknown;
     /// The time between a leader's signs of life, such as heartbeats or renewals. 0 is unknown.
     Duration heartbeat_interval{};
+    /// Whether heartbeats are sent without waiting for an answer to the last one. Over TCP, the
+    /// next heartbeat then reveals a loss early.
+    bool streams_heartbeats = false;
     /// The longest silence of a leader that goes unnoticed, such as the longest election timeout or
     /// a lease's duration. With 0, it is the longest duration among the options.
     Duration time_scale{};
@@ -110,7 +113,7 @@ struct Facts {
 
     /// Whether the nodes' timers start together, and then drift apart by jitter or delays.
     bool timers_drift = false;
-    /// The periods of other timers that affect a failover, such as a service's ticks.
+    /// The periods of other timers that affect a failover, such as a leader's ticks.
     std::vector<Duration> periods{};
     /// How often a leader checks that it may still lead, if that has a period of its own.
     Duration leader_check_period{};
@@ -120,6 +123,10 @@ struct Facts {
     ReplyTimeout reply_timeout{};
     Deadlines deadlines{};
 
+    /// The time between heartbeats if they are streamed, and otherwise 0.
+    [[nodiscard]] Duration streamed() const {
+        return streams_heartbeats ? heartbeat_interval : Duration{};
+    }
     /// A dictionary with the names of the fields. The key of a time ends in "_ms".
     [[nodiscard]] Value to_value() const;
 };

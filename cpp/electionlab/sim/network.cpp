@@ -19,23 +19,35 @@ bool less(const LinkOverride& a, const LinkOverride& b) {
 
 }  // namespace
 
-std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
+// The acknowledgement of the next message reveals the loss (SACK and RACK, RFC 8985). If none comes
+// in time, a tail loss probe resends the message.
+Duration Link::first_resend(Duration streamed) const {
+    return streamed.ns > 0
+               ? std::min(streamed + capped_product(delay.median(), 2), retransmission_timeout)
+               : retransmission_timeout;
+}
+
+// docs/validation/real_elections.md compares these steps with the silences of Linux's TCP.
+std::optional<Duration> Link::delay_by_loss(std::uint64_t word, Duration streamed) const {
     // The limits of 15 retries and 120 s are Linux's defaults for tcp_retries2 and TCP_RTO_MAX.
     const int retries = retransmission_timeout.ns > 0 ? 15 : 0;
     const Duration longest = std::max(seconds(120), retransmission_timeout);
     Duration waited{};
-    Duration timeout = retransmission_timeout;
-    // One random number, `word`, decides how many transmissions in a row are lost. `all_lost` is
-    // the probability of losing every transmission so far. The loop continues while the random
-    // number, scaled to [0, 1), is below `all_lost`.
-    double all_lost = loss;
-    for (int resent = 0; chance(word, all_lost); ++resent) {
+    Duration timeout{};
+    // One random number, `word`, decides how many attempts in a row fail. `all_fail` is the
+    // probability that every attempt so far does. The loop continues while the random number,
+    // scaled to [0, 1), is below `all_fail`.
+    double all_fail = loss;
+    for (int resent = 0; chance(word, all_fail); ++resent) {
         if (resent == retries) {
             return std::nullopt;
         }
-        waited = std::min(waited + timeout, longest_duration);
-        timeout = std::min(timeout + timeout, longest);
-        all_lost *= loss;
+        waited =
+            resent == 0 ? first_resend(streamed) : std::min(waited + timeout, longest_duration);
+        // The first resend does not double the timeout, because the timer has not expired.
+        timeout = resent == 0 ? retransmission_timeout : std::min(timeout + timeout, longest);
+        // The window is tiny by now, so later messages wait for the resend's acknowledgement too.
+        all_fail *= loss * (2 - loss);
     }
     return waited;
 }

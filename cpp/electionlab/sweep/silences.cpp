@@ -63,6 +63,7 @@ struct Source {
     NodeId from = no_node;
     NodeId to = no_node;
     Link link;
+    Duration streamed;
     // A draw reaches level k if one of its parts is longer than k steps, which is the case if that
     // part's rank is below `limits[k]`. `chances[k]` is the probability of this. A timeout reaches
     // level k if it is among the shortest 4^-k of all timeouts.
@@ -78,7 +79,7 @@ struct Source {
             return ranked(link.delay, rank);
         }
         if (which == 1) {
-            return link.delay_by_loss(rank << 12).value_or(DelaySource::lost);
+            return link.delay_by_loss(rank << 12, streamed).value_or(DelaySource::lost);
         }
         return chance(rank << 12, link.reorder)
                    ? ranked(link.reorder_delay,
@@ -166,6 +167,7 @@ class Sampler final : public DelaySource {
           stop_(stop),
           step_(std::max(duration_from_ms(request["step_ms"], "step_ms"), nanoseconds(1))),
           ends_(range_from_ms(request["end_ms"], "end_ms")),
+          warm_up_(duration_from_ms(request["warm_up_ms"], "warm_up_ms")),
           before_(integer(request["before"], 200)),
           after_(integer(request["after"], 200)),
           longest_(integer(request["longest"], 200)),
@@ -185,6 +187,7 @@ class Sampler final : public DelaySource {
         const std::uint64_t seed = simulation_.config().seed;
         simulation_.reset(seed, trial);
         if (!sources_.empty()) {
+            warm_up(trial);
             simulation_.draw_delays_from(this);
         }
         stream_ = random_stream(trial_key(seed, trial), no_node, Purpose::scenario);
@@ -197,8 +200,8 @@ class Sampler final : public DelaySource {
         }
         double weight = 0;
         is_counted_ = false;
-        failovers_ = 0;
-        elections_ = 0;
+        failovers_ = simulation_.monitor().failovers().size();
+        elections_ = simulation_.monitor().metrics().spurious_elections;
         while (run_to_election()) {
             if (step_of(simulation_.now()) >= -before_) {
                 weight += 1 / likelihood_ratio();
@@ -240,6 +243,7 @@ class Sampler final : public DelaySource {
         if (given["kind"] == Value("link")) {
             source.to = node_from_value(given["to"], scope, "to");
             source.link = simulation_.config().network.link(source.from, source.to);
+            source.streamed = simulation_.facts().streamed();
         } else {
             source.purpose = Purpose::timer;
         }
@@ -286,6 +290,22 @@ class Sampler final : public DelaySource {
                     group.places.push_back(place_of(unit[k], pattern.silences[k]));
                 }
             }
+        }
+    }
+
+    // The silences hit the links of the initial leader, but a protocol may ignore that setting and
+    // elect another node. Such a run starts again, with other random numbers.
+    EL_COLD void warm_up(std::uint64_t trial) {
+        const Monitor& monitor = simulation_.monitor();
+        const SimulationConfig& config = simulation_.config();
+        for (std::uint64_t again = 1; warm_up_.ns > 0 && !stop_; ++again) {
+            run_until(Instant{} + warm_up_, [](const Simulation&) { return false; });
+            const bool fits = monitor.incumbent() == config.initial_leader;
+            if (monitor.incumbent() == no_node || (fits && monitor.incumbent_is_agreed()) ||
+                again > 5 * std::uint64_t{simulation_.members()}) {
+                return;
+            }
+            simulation_.reset(config.seed, mix64(trial + mix64(again)));
         }
     }
 
@@ -400,10 +420,15 @@ class Sampler final : public DelaySource {
             }
             return false;
         };
+        return run_until(time_of(after_) + Duration{-1}, is_election);
+    }
+
+    template <class Found>
+    bool run_until(Instant end, const Found& found) {
         constexpr std::int64_t events_per_check = 4096;
         for (LivelockGuard livelock(simulation_.actors()); !stop_;) {
             const std::int64_t steps = simulation_.steps();
-            if (simulation_.run(time_of(after_) + Duration{-1}, events_per_check, is_election)) {
+            if (simulation_.run(end, events_per_check, found)) {
                 return true;
             }
             if (simulation_.steps() - steps < events_per_check) {
@@ -519,6 +544,7 @@ class Sampler final : public DelaySource {
     const std::atomic<bool>& stop_;
     Duration step_;
     DurationRange ends_;
+    Duration warm_up_;
     int before_, after_, longest_;
     int earliest_;  // the first step whose draws can affect a weight
     std::vector<Source> sources_;

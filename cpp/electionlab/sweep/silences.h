@@ -34,6 +34,7 @@ struct Table {
 /// Runs the trials that `request` describes. Times on the grid are counted in steps of "step_ms".
 ///
 /// - "first", "runs": the numbers of the runs.
+/// - "warm_up_ms": the time by which the initial leader must lead. No delay is forced before it.
 /// - "end_ms": the range from which each run draws the time at which its silences end.
 /// - "before", "after": elections count up to this many steps before and after that time.
 /// - "longest": no silence is longer than this many steps.

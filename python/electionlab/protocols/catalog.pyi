@@ -134,6 +134,9 @@ class Raft(Protocol):
         failure_detector: Every process tells all others at each heartbeat interval that it is
             alive, even while it writes. They count this like a heartbeat or an answer to one.
             Default False.
+        streams_heartbeats: Whether the real system sends heartbeats without waiting for
+            answers, as etcd does and hashicorp/raft does not. It decides only how soon TCP
+            resends a message. Default True.
         heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not,
             nodes send and answer them while they write, as in hashicorp/raft. Default True.
         vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for
@@ -182,6 +185,7 @@ class Raft(Protocol):
         backoff_limit_ms: float = 0.0,
         priority_takeover: bool = False,
         failure_detector: bool = False,
+        streams_heartbeats: bool = True,
         heartbeats_wait_for_disk: bool = True,
         vote_requests_wait_for_disk: bool = True,
         election_timer_waits_for_disk: bool = False,
@@ -1323,6 +1327,9 @@ class RaftLog(Protocol):
         failure_detector: Every process tells all others at each heartbeat interval that it is
             alive, even while it writes. They count this like a heartbeat or an answer to one.
             Default False.
+        streams_heartbeats: Whether the real system sends heartbeats without waiting for
+            answers, as etcd does and hashicorp/raft does not. It decides only how soon TCP
+            resends a message. Default True.
         heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not,
             nodes send and answer them while they write, as in hashicorp/raft. Default True.
         vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for
@@ -1391,6 +1398,7 @@ class RaftLog(Protocol):
         backoff_limit_ms: float = 0.0,
         priority_takeover: bool = False,
         failure_detector: bool = False,
+        streams_heartbeats: bool = True,
         heartbeats_wait_for_disk: bool = True,
         vote_requests_wait_for_disk: bool = True,
         election_timer_waits_for_disk: bool = False,

@@ -144,6 +144,7 @@ def _hashicorp_raft_options(
     return {
         "election_timeout_ms": (heartbeat_timeout_ms, 2 * heartbeat_timeout_ms),
         "heartbeat_interval_ms": interval,
+        "streams_heartbeats": False,
         "timeout_policy": "last_contact",
         "pre_vote": pre_vote,
         "check_quorum": True,
@@ -285,6 +286,7 @@ presets: Mapping[str, Preset] = _Presets(
             options={
                 "election_timeout_ms": (2000, 3000),
                 "heartbeat_interval_ms": 500,
+                "streams_heartbeats": False,
                 "pre_vote": True,
                 "check_quorum": True,
                 "quorum_timeout_ms": 3000,

@@ -13,6 +13,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.text import aligned, compact, counted, wrapped
 from electionlab.model.network import has_tail_over_udp, transports
 from electionlab.sweeps import plot_text, remedies
+from electionlab.sweeps.deadlines import NEGLIGIBLE
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
 
 if TYPE_CHECKING:
@@ -24,11 +25,10 @@ if TYPE_CHECKING:
     from electionlab.sweeps.result import Sweep
     from electionlab.sweeps.spurious import Rate
 
-#: Tables and figures do not tell rates below this one apart. It is one election in eight years.
-NEGLIGIBLE = 0.01
 #: The verdicts on a setting without an objection.
 ACCEPTABLE, UNDECIDED, TOO_MANY = "acceptable", "may exceed the limit", "too many elections"
-UNFINISHED, TWO_LEADERS = "unfinished failovers", "two leaders"
+UNFINISHED, TWO_LEADERS, NO_LEADER = "unfinished failovers", "two leaders", "no leader"
+_ASSUMED = "faults that are assumed beyond the longest sample"
 # The figure of a larger grid names its points by colour and symbol.
 _MAX_LABELS = 9
 
@@ -187,9 +187,23 @@ class Tradeoff:
         parts = self._finding().rstrip(), remedies.for_fixed_timeout(self.sweep.points)
         return " ".join(filter(None, parts))
 
+    def _best_within_samples(self) -> Setting | None:
+        """Returns the setting that would be best without the assumed faults, if it is another."""
+        limit, best = self.tolerated_per_month, self.best
+        return next(
+            (
+                one
+                for one in self._with_verdict(UNDECIDED)
+                if one.spurious_per_month.high_within_samples <= limit
+                and not (best and best.failover_ms.value <= one.failover_ms.value)
+            ),
+            None,
+        )
+
     def _finding(self) -> str:
         limit = float(f"{self.tolerated_per_month:.3g}")
         goal = f"{counted(limit, 'spurious election')} a month"
+        other = self._best_within_samples()
         if best := self.best:
             what, unit = self._quantity()
             config = self._point(best).definition["config"]
@@ -198,8 +212,17 @@ class Tradeoff:
             if not (config["actions"] or transports(config["network"], lossy=True)):
                 goal += " if there are no pauses, outages or lost messages"
             return (
-                f"The fastest acceptable setting is {self.label(best)}. Its {what} is "
-                f"{best.failover_ms.text(unit)}, and it stays within {goal}{_but(best)}."
+                f"The fastest acceptable setting is {self.label(best)}"
+                + (f", but that choice rests on {_ASSUMED}" if other else "")
+                + f". Its {what} is {best.failover_ms.text(unit)}, and it stays within "
+                + f"{goal}{_but(best)}."
+                + (f" Without those faults, it would be {self.label(other)}." if other else "")
+            )
+        if other:
+            return (
+                f"No setting is shown to be acceptable, because of {_ASSUMED}. Without them, "
+                f"{self.label(other)} would stay within {goal}. Measure the faults for longer, or "
+                "give their lengths as percentiles that you trust."
             )
         undecided = self._with_verdict(UNDECIDED)
         if not (rest := undecided or self._with_verdict(TOO_MANY)):
@@ -207,11 +230,11 @@ class Tradeoff:
         closest = min(reversed(rest), key=lambda one: one.spurious_per_month.high)
         cause = closest.spurious_per_month.largest_cause
         advice = remedies.for_elections(self._point(closest), cause)
-        if undecided and closest.spurious_per_month.at_least:
+        if closest.spurious_per_month.at_least:
             advice = ""  # No limit is high enough, and the warning names the remedy.
         why = (
             closest.spurious_per_month.warning
-            if undecided
+            if undecided or closest.spurious_per_month.at_least
             else cause and f"Most of it comes from {cause}."
         )
         answer = (
@@ -237,6 +260,9 @@ class Tradeoff:
                 f"With {counted(len(ruled), 'setting')}, some failovers did not finish. "
                 f"{remedies.for_unfinished(self._point(ruled[-1]))}"
             )
+        if ruled := self._with_verdict(NO_LEADER):
+            why = ruled[-1].spurious_per_month.warning
+            found.append(f"At {self.label(ruled[-1])}: {why}")
         return " ".join(found)
 
     def _remarks(self) -> list[str]:
@@ -337,6 +363,8 @@ class Tradeoff:
                 f"Fastest acceptable: {self.label(best)},\n"
                 f"with a {what} of {best.failover_ms.text(unit)}"
             ) + _but(best).replace(" ", "\n", 1)
+        if self._best_within_samples():
+            title += "\n(this rests on faults assumed beyond the longest sample)"
         if remedies.for_fixed_timeout(self.sweep.points):
             title += "\n(the timeout is not random; use from_settings or ranges)"
         columns = plot_text.value_columns(self.sweep)

@@ -14,10 +14,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from electionlab import _core
 from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.rare_causes import chance_above, chance_of_resends, values_named
 
 MONTH_MS = 30 * 24 * 3_600_000.0
+#: Rates below this one are not told apart. It is one election in eight years.
+NEGLIGIBLE = 0.01
 #: Delays are rounded up to this many steps, which cover twice the deadline.
 _STEPS = 1024
 #: The bound treats a machine's longest delays as misses, and all others as if they were just
@@ -52,7 +55,8 @@ def missed_deadlines(
 ) -> float:
     """Returns an upper bound of the missed deadlines in a month, or inf if none are declared.
 
-    ``facts`` has an entry for each set of options that some node runs with.
+    ``facts`` has an entry for each set of options that some node runs with. The first is that of
+    the whole cluster.
     """
     deadlines = [each["deadlines_ms"] for each in facts]
     intervals_ms = [each["heartbeat_interval_ms"] for each in facts]
@@ -60,6 +64,7 @@ def missed_deadlines(
         return math.inf
     drift = max((np.abs(ppm).max() for ppm in values_named(config, "clock_drift_ppm")), default=0)
     interval_ms, total = max(intervals_ms) / (1 - drift / 1e6), 0.0
+    streamed_ms = intervals_ms[0] if facts[0]["streams_heartbeats"] else 0
     for kind in deadlines[0]:
         if not (declared := [each[kind] for each in deadlines if each[kind]]):
             continue
@@ -69,8 +74,8 @@ def missed_deadlines(
         times_ms = {n: np.linspace(0, 2 * n * deadline_ms, _STEPS) for n in lengths}
         paths = {
             n: [
-                (_Path([there] if kind == "heartbeat" else [there, back], times_ms[n]), messages)
-                for there, back, messages in traffic.links
+                (_Path(links[:1] if kind == "heartbeat" else links, times_ms[n], streamed_ms), sent)
+                for *links, sent in traffic.links
             ]
             for n in lengths
         }
@@ -127,7 +132,9 @@ def _machine_limits(
 class _Path:
     """The links that a heartbeat passes, and then perhaps its reply."""
 
-    def __init__(self, links: Sequence[Mapping[str, Any]], times_ms: Array) -> None:
+    def __init__(
+        self, links: Sequence[Mapping[str, Any]], times_ms: Array, streamed_ms: float
+    ) -> None:
         self.step_ms = float(times_ms[1])
         self.is_ordered = any(
             link["fifo"] or link.get("retransmission_timeout_ms") for link in links
@@ -143,7 +150,9 @@ class _Path:
             if held := link["reorder_probability"]:
                 parts.append(chance_above(held, link["reorder_delay_ms"], times_ms))
             if timeout_ms := link.get("retransmission_timeout_ms"):
-                parts.append(chance_of_resends(link["loss_probability"], timeout_ms, times_ms))
+                own = {name: value for name, value in link.items() if name != "links"}
+                waits_ms = _core.first_resend_ms(own, streamed_ms), timeout_ms
+                parts.append(chance_of_resends(link["loss_probability"], *waits_ms, times_ms))
             else:
                 self.loss += (1 - self.loss) * link["loss_probability"]
         #: The probability that a message which is not lost takes more than each number of steps.

@@ -95,7 +95,8 @@ def _causes(work: Work, typical_ms: float, above_ms: float) -> Iterator[_Cause]:
         yield _Cause(name, partial(chance_above, loss, math.inf), True)
         for timeout_ms in resends:
             name = f"TCP's retransmissions (loss_probability={loss:g})"
-            yield _Cause(name, partial(chance_of_resends, loss, timeout_ms))
+            # No first resend takes longer than the timeout.
+            yield _Cause(name, partial(chance_of_resends, loss, timeout_ms, timeout_ms))
     end_ms = above_ms + max((np.max(m["at_ms"]) for m in work.experiment["moments"]), default=0)
     for plan in given("plan"):
         name = f"the fault {Action(action='at_random', plan=plan)!r}"
@@ -132,9 +133,10 @@ def chance_above(chance: float, delay: Any, ms: Any, extra_ms: float = 0) -> Any
     return chances if np.ndim(ms) else float(chances)
 
 
-def chance_of_resends(loss: float, timeout_ms: float, ms: Any) -> Any:
-    """Returns the probability that TCP, which doubles its timeout, adds more than ``ms``."""
-    return loss ** (1 + np.floor(np.log2(1 + ms / timeout_ms)))
+def chance_of_resends(loss: float, first_ms: float, timeout_ms: float, ms: Any) -> Any:
+    """Returns the probability that TCP adds more than ``ms``, as in `Link::delay_by_loss`."""
+    failed = 1 + np.floor(np.log2(1 + np.maximum(ms - first_ms, 0) / timeout_ms))
+    return loss * (loss * (2 - loss)) ** (failed * (ms >= first_ms))
 
 
 def with_loss(config: Mapping[str, Any], change: Callable[[float], float]) -> dict[str, Any]:

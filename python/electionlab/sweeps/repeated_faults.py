@@ -53,9 +53,15 @@ def check_faults(actions: Iterable[Mapping[str, Any]]) -> None:
 
 @dataclasses.dataclass(frozen=True)
 class Fault:
-    """A pause or an outage that `actions.at_random` repeats. ``plan`` is in the engine's form."""
+    """A pause or an outage that `actions.at_random` repeats.
+
+    Attributes:
+        plan: The action's plan, in the engine's form.
+        shortest_ms: `fault_rate` leaves out the faults that are shorter.
+    """
 
     plan: Mapping[str, Any]
+    shortest_ms: float = 0.0
 
     @property
     def kind(self) -> str:
@@ -69,7 +75,16 @@ class Fault:
 
     def longer_than(self, ms: Any) -> Any:
         """Returns the share of the faults that last longer than a time, or than each of several."""
-        return chance_above(1, self.plan["repair_after_ms"], ms)
+        return chance_above(1, self.plan["repair_after_ms"], np.maximum(ms, self.shortest_ms))
+
+    def beyond_samples(self) -> Fault | None:
+        """Returns the assumed faults that outlast all samples, if the lengths are samples."""
+        length = self.plan["repair_after_ms"]
+        if not (isinstance(length, dict) and length["kind"] == "empirical"):
+            return None
+        samples = Delay(length)
+        plan = {**self.plan, "repair_after_ms": dict(with_tail(samples).spec)}
+        return Fault(plan, float(samples._samples_ms()[-1]))
 
     def share_of_time(self, from_ms: float, to_ms: float = math.inf) -> float:
         """Returns the share of the time in which a fault is between these two ages."""
@@ -81,14 +96,12 @@ class Fault:
 
 
 def faults_of(idle: IdleCluster) -> list[Fault]:
-    """Returns the faults as they are in a long run, in which longer ones than any sample occur."""
+    """Returns the faults with their defaults, and with each length as ``repair_after_ms``."""
     found = []
     with_defaults = idle.start(None).config["actions"]
     for action, complete in zip(idle.config["actions"], with_defaults, strict=True):
         fault = dict(action["plan"]["do"])
         length = fault.pop("resume_after_ms", complete["plan"]["repair_after_ms"])
-        if isinstance(length, dict) and length["kind"] == "empirical":
-            length = dict(with_tail(Delay(length)).spec)
         own = {"do": fault, "repair_after_ms": length, "from_ms": 0}
         found.append(Fault(complete["plan"] | own))
     return found

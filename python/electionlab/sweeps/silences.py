@@ -40,6 +40,8 @@ _LEARNING_ROUNDS = 4
 ENOUGH_ELECTIONS = 30
 #: Counting uses at least this many independent runs, whose spread gives its interval.
 _COUNTED_RUNS = 6
+#: This many runs show how long the first election takes, and this share may have no leader.
+_FIRST_ELECTIONS, _MAX_LEADERLESS = 200, 0.01
 #: The engine takes times of up to 1e9 ms, and a run needs room for its warm-up.
 _MAX_RUN_MS = 9e8
 #: The delays of a machine, and the rows of a trace for which they are drawn.
@@ -85,6 +87,20 @@ class IdleCluster:
         """Returns a copy with other entries in its ``config``."""
         return dataclasses.replace(self, config={**self.config, **config})
 
+    def warmed_up(self, leader: Label) -> IdleCluster:
+        """Adds the first election to the warm-up, if the protocol ignores ``initial_leader``."""
+        longest_ms, leaderless = 0.0, 0
+        for trial in range(_FIRST_ELECTIONS):
+            cluster = self.start(leader, trial)
+            if cluster.run_until_leader(0):
+                return self
+            if cluster.run_until_leader(agreed=True):
+                longest_ms = max(longest_ms, cluster.now)
+            elif cluster.leader is None:
+                leaderless += 1
+                _check_leaderless(self, leaderless, _FIRST_ELECTIONS)
+        return dataclasses.replace(self, warm_up_ms=self.warm_up_ms + longest_ms)
+
     @property
     def variants(self) -> list[Protocol]:
         """The protocol with each set of options that a node has. A `UserProtocol` gives none."""
@@ -93,6 +109,15 @@ class IdleCluster:
         shared = self.protocol.options
         by_node = self.config.get("options", {}).values()
         return [self.protocol, *(self.protocol.replace(**shared | own) for own in by_node)]
+
+
+def _check_leaderless(idle: IdleCluster, leaderless: int, trials: int) -> None:
+    if leaderless > _MAX_LEADERLESS * trials:
+        raise NoLeaderError(
+            f"protocol={idle.protocol!r}: must have a leader to lose, but more than "
+            f"{100 * _MAX_LEADERLESS:g} % of the trials began without one. Let it obey "
+            "ctx.initial_leader, or elect its first leader sooner"
+        )
 
 
 @dataclasses.dataclass(frozen=True)
@@ -172,6 +197,9 @@ def network_rate(samplers: Sequence[Sampler], effort: Effort) -> Estimate:
         counted, elections, longest_share = count_elections(samplers, events)
         settled = terms.are_sampled(longest_share)
         precise = counted.relative_half_width <= 2 * effort.relative_error
+        if (least := least_per_run(counted, elections)) > (effort.limit or math.inf):
+            reason = unlike or "leaders differ"
+            return counted if settled else upper_bound(counted.trials, least, counted.high, reason)
         if elections >= ENOUGH_ELECTIONS and settled:
             if (precise and not may_differ) or effort.decides(counted.low, counted.high):
                 return counted
@@ -194,7 +222,7 @@ def network_rate(samplers: Sequence[Sampler], effort: Effort) -> Estimate:
         rate = _with_missed_causes(samplers, rate, counted, effort.negligible)
         if is_counted and settled and rate.warning:
             return counted
-    if not rate.warning or rate.censored:
+    if not rate.warning:
         return rate
     high = min(rate.high, counted.high, math.inf if _blocking_delay(samplers[0]) else bound)
     at_most = rate.at_most and high < math.inf
@@ -296,6 +324,37 @@ def count_elections(
     return rate, sum(counts), longest_ms / span_ms
 
 
+def least_per_run(counted: Estimate, elections: int) -> float:
+    """Returns the lower end of the elections in one counted run, and so in the longer month.
+
+    That holds even if the run's fragile first terms say nothing about the rest of the month.
+    """
+    # A mean is 40 times too high at most once in 40 counts (Markov), however much the runs vary.
+    return elections and elections / counted.trials * max(counted.low / counted.value, 1 / 40)
+
+
+def cold_starts(sampler: Sampler) -> tuple[int, float] | None:
+    """Counts the elections of clusters that have elected their own leader and had time to settle.
+
+    Returns the count and the months that it covers, or None if a cluster stays without a leader.
+    """
+    affordable_ms = events_per_second(sampler.idle.protocol) / 100 / sampler.events_per_ms
+    span_ms = float(np.clip(affordable_ms, 20 * sampler.longest_ms, 100 * sampler.longest_ms))
+
+    def count(run: int) -> int | None:
+        cluster = sampler.idle.start(None, run)
+        if not cluster.run_until_leader():
+            return None
+        cluster.run_for(span_ms, max_events=MAX_COUNT_EVENTS)
+        before = cluster.metrics["spurious_elections"]
+        cluster.run_for(span_ms, max_events=MAX_COUNT_EVENTS)
+        found = cluster.metrics["spurious_elections"] - before
+        return found if cluster.run_until_leader() else None
+
+    counts = list(sampler.map(count, range(_COUNTED_RUNS)))
+    return None if None in counts else (sum(counts), len(counts) * span_ms / MONTH_MS)
+
+
 def _with_missed_causes(
     samplers: Sequence[Sampler], rate: Estimate, counted: Estimate, negligible: float
 ) -> Estimate:
@@ -319,7 +378,7 @@ def _with_missed_causes(
     elif high < counted.low or counted.high < low:
         doubt = "The trials with forced silences disagree with the counted elections."
         low, high = 0.0, math.inf
-    if not doubt or rate.censored:
+    if not doubt:
         return rate
     return Estimate(rate.value, low, high, rate.trials, 0, warning=doubt, at_most=True)
 
@@ -373,9 +432,7 @@ def _sample_rate(
             break
     trials = sum(sampler.trials for sampler in samplers)
     spread = math.exp(1.96 * error)
-    if leaderless := sum(sampler.leaderless for sampler in samplers):
-        warning = f"{leaderless:,} of {trials:,} trials had no leader to lose; raise warm_up_ms."
-        return Estimate(value, value / spread, math.inf, trials, leaderless, warning=warning)
+    _check_leaderless(samplers[0].idle, sum(sampler.leaderless for sampler in samplers), trials)
     if enough and (unlike or (means - 3 * errors).max() > (means + 3 * errors).min()):
         # A month mixes the terms of these leaders, so it is no calmer than the calmest of them.
         low = float(lows.min()) if len(samplers) > 1 else 0.0
@@ -406,9 +463,10 @@ def usual_leaders(idle: IdleCluster) -> list[Label]:
     links = Network(one_way_delay_ms=0.1)
     config = make_config(network=links, options=idle.config.get("options"), seed=0)
     stable: set[Label] = set()
-    for node in protocol.labels:
+    # A protocol may ignore initial_leader, so each node gets other random numbers.
+    for trial, node in enumerate(protocol.labels):
         try:
-            cluster = IdleCluster(protocol, config).start(node)
+            cluster = IdleCluster(protocol, config).start(node, trial)
         except ValueError:
             continue  # The node cannot lead, for example because it does not vote.
         cluster.run(max_events=200 * protocol.nodes)
@@ -644,6 +702,7 @@ class Sampler:
 
     def _simulate(self, request: dict[str, Any], **changes: Any) -> Any:
         protocol = engine_protocol(self.idle.protocol)
+        request = {**request, "warm_up_ms": self.idle.warm_up_ms}
         table = _core.sample_silences(*protocol, self.config | changes, request, self.job.stop)
         self.job.trials += request["runs"]
         return table
@@ -701,7 +760,7 @@ class Sampler:
         first, parts = self._first_trial + self.trials, np.array_split(np.arange(size), 4)
         found = list(self.map(run, range(4), parts))
         for runs, (weight, leaderless, chosen, _) in zip(parts, found, strict=True):
-            weights.append(weight)
+            weights.append(weight * (1 - leaderless))
             choices.append(chosen.reshape(-1, 3).astype(int) + np.array([self.trials, 0, 0]))
             self.trials += runs.size
             self.leaderless += int(leaderless.sum())

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from electionlab._util import system
 from electionlab._util.call_errors import explained
@@ -39,7 +39,7 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
 from electionlab.sweeps import intervals, silences
 from electionlab.sweeps.chunks import POLL_S
-from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps.deadlines import MONTH_MS, NEGLIGIBLE
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.plot_text import describe_target
 from electionlab.sweeps.points import action_list
@@ -54,6 +54,15 @@ from electionlab.sweeps.repeated_faults import (
 from electionlab.sweeps.silences import Effort, IdleCluster, Job, Sampler, Terms
 
 LOSS, DELAYS, LOSS_AND_DELAYS = "loss", "delays", "loss and delays"
+BEYOND_SAMPLES = (
+    "The samples cannot tell this rate. Most of its upper end comes from faults that are assumed "
+    "beyond the longest sample."
+)
+TCP_NOTE = (
+    "Loss is over TCP. Against Linux, its model was mostly 1 to 3 times too high at up to 1 % "
+    "loss, and up to 2 times too low at 20 %."
+)
+_AnyRate = TypeVar("_AnyRate", bound=Estimate)
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -66,10 +75,15 @@ class Rate(Estimate):
             a tenth to a half of their rate would remain without loss.
             If several faults are of one kind, each names its target, as in "pauses of node 4".
         notes: What the rate assumes and leaves out, as sentences.
+        high_within_samples: If the lengths of faults are samples, the upper end without the faults
+            that are assumed beyond the longest sample. Otherwise it is inf.
+        elects: False if the cluster stays without a leader after a cold start.
     """
 
     causes: Mapping[str, Estimate] = dataclasses.field(default_factory=dict, hash=False)
     notes: tuple[str, ...] = ()
+    high_within_samples: float = math.inf
+    elects: bool = True
 
     @property
     def largest_cause(self) -> str | None:
@@ -133,8 +147,8 @@ def spurious_elections(
         network: The links, as for `Cluster`. Most real systems need ``transport="tcp"``.
         actions: Pauses and outages of members or services, each as `actions.at_random` with a
             ``pause``, ``cut``, ``isolate`` or ``partition``. ``repair_after_ms`` is the length:
-            a constant, a range or a `Delay`. Samples get a log-normal tail.
-            The month begins at ``from_ms``.
+            a constant, a range or a `Delay`. Samples get a log-normal tail, which raises only the
+            upper end. The month begins at ``from_ms``.
         machine: The disks, processors and timers, as for `Cluster`.
         machines: The machines of particular nodes, as for `Cluster`.
         options: The options of particular nodes, as for `Cluster`.
@@ -150,8 +164,8 @@ def spurious_elections(
 
     Returns:
         The elections in a month, with a 95 % interval and their causes. A bound has ``at_most``.
-        If a round trip can outlast the wait for an answer, only a lower bound is known
-        (``at_least``).
+        If the cluster does not elect a leader from a cold start, or does not keep it, only a lower
+        bound is known (``at_least``).
 
     Warns:
         UsageWarning: The result is only a bound, too few elections were seen, a rare stall of a
@@ -159,7 +173,8 @@ def spurious_elections(
             loss without it, or a policy that learns has no warm-up.
 
     Raises:
-        ValueError: An argument is invalid, or the protocol does not notice a silent leader.
+        ValueError: An argument is invalid, the protocol does not notice a silent leader, or more
+            than 1 % of the trials begin without a leader.
 
     Example:
         >>> import electionlab as el
@@ -260,7 +275,7 @@ def check_model(clusters: Sequence[IdleCluster]) -> None:
         warnings.warn(doubt, UsageWarning, stacklevel=user_stacklevel())
 
 
-def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
+def _notes(idle: IdleCluster, faults: Sequence[Fault], *, loss_matters: bool) -> Iterator[str]:
     """Says what a rate rests on, and what it leaves out."""
     kinds, lossy = {fault.kind for fault in faults}, transports(idle.config["network"], lossy=True)
     if "UDP" in lossy:
@@ -270,16 +285,16 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault]) -> Iterator[str]:
             "Delays are over UDP. Over TCP, one late message holds up all later ones, so the rate "
             "can be far higher; see Network(transport='tcp')."
         )
-    if "TCP" in lossy:
-        yield "Loss is over TCP, whose model can be wrong by several times, in either direction."
+    if "TCP" in lossy and loss_matters:
+        yield TCP_NOTE
     if "outages" in kinds and "TCP" in transports(idle.config["network"], lossy=False):
         yield "Real TCP backs off in an outage, so its silences last up to twice as long as these."
     for length in values_named(idle.config["actions"], "repair_after_ms"):
         if isinstance(length, dict) and length["kind"] == "empirical":
             samples = Delay(length)._samples_ms()
             yield (
-                f"One fault in {samples.size + 1:,} is taken to outlast the longest sample, "
-                f"{duration(samples[-1], precise=True)}, with a log-normal tail."
+                f"The upper end assumes that one fault in {samples.size + 1:,} outlasts the longest "
+                f"sample, {duration(samples[-1], precise=True)}, with a log-normal tail."
             )
     if "percentiles" in values_named(idle.config["actions"], "kind"):
         yield "Beyond the given percentiles or buckets, faults are taken to have a log-normal tail."
@@ -311,25 +326,64 @@ def estimate_rate(
             return [task.result() for task in tasks]
 
         try:
+            idle = idle.warmed_up(silences.usual_leaders(idle)[0])
             samplers = _samplers(idle, parallel_map, job)
+            terms = silences.terms_of(idle, len(samplers))
             if faults:
-                terms = silences.terms_of(idle, len(samplers))
                 causes = _causes(faults, samplers, terms, effort)
                 total = _total(causes, faults, samplers, terms, effort)
             else:
                 total = silences.network_rate(samplers, effort)
                 causes = {_network_cause(total, samplers, effort): total}
+            rate = _with_cold_starts(Rate(**vars(total), causes=causes), samplers[0])
+            rate = _with_tails(rate, faults, samplers, terms, effort)
         except KeyboardInterrupt:
             job.stop.set()
             pool.shutdown(cancel_futures=True)
             raise
-    # The runs begin with a leader in place, so they may miss that the next election never ends.
-    if total.high > 0 and (wait := short_wait(idle.protocol, idle.config)):
-        warning = f"One election may cause any number of others, because {wait}."
-        total = Estimate(
-            total.low, total.low, math.inf, total.trials, 0, warning=warning, at_least=True
-        )
-    return Rate(**vars(total), causes=causes, notes=tuple(_notes(idle, faults)))
+    # The model of TCP bears on a rate if its error could change the sum, or reach the limit.
+    by_loss = sum(causes[name].high for name in (LOSS, LOSS_AND_DELAYS) if name in causes)
+    loss_matters = 10 * by_loss >= max(rate.high, effort.limit or effort.negligible)
+    return dataclasses.replace(rate, notes=tuple(_notes(idle, faults, loss_matters=loss_matters)))
+
+
+def _with_cold_starts(rate: Rate, sampler: Sampler) -> Rate:
+    """Turns a rate into a lower bound if it holds only for a leader that is already in place."""
+    idle, low = sampler.idle, rate.low
+    if found := silences.cold_starts(sampler):
+        elections, months = found
+        # Elections come in bursts, and a cluster's first terms may be its most fragile.
+        if elections <= 2 * idle.protocol.nodes + 10 * months * rate.value:
+            return rate
+        low = intervals.of_count(elections)[0] / months
+        warning = "After a cold start, the cluster does not keep its leader"
+    else:
+        warning = "After a cold start, the cluster stays without a leader"
+    wait = short_wait(idle.protocol, idle.config)
+    warning += f", probably because {wait}." if wait else "."
+    bound = Estimate(low, low, math.inf, rate.trials, 0, warning=warning, at_least=True)
+    return Rate(**vars(bound), elects=bool(found))
+
+
+def _with_tails(
+    rate: Rate, faults: Sequence[Fault], samplers: Sequence[Sampler], terms: Terms, effort: Effort
+) -> Rate:
+    """Raises the upper end by the faults that are assumed beyond the longest of their samples."""
+    causes, high = dict(rate.causes), rate.high
+    for name, fault in _named(faults) if high < math.inf else ():
+        if tail := fault.beyond_samples():
+            more = _rate_of(tail, samplers, terms, effort).high
+            causes[name] = _raised(causes[name], more)
+            rate = dataclasses.replace(_raised(rate, more), causes=causes, high_within_samples=high)
+    return rate
+
+
+def _raised(rate: _AnyRate, more: float) -> _AnyRate:
+    high = rate.high + more
+    if more <= rate.high:
+        return dataclasses.replace(rate, high=high)
+    warning = BEYOND_SAMPLES if more > NEGLIGIBLE else rate.warning
+    return dataclasses.replace(rate, high=high, at_most=high < math.inf, warning=warning)
 
 
 def _samplers(idle: IdleCluster, parallel_map: Callable[..., Any], job: Job) -> list[Sampler]:
@@ -357,30 +411,40 @@ def _network_cause(rate: Estimate, samplers: Sequence[Sampler], effort: Effort) 
     return LOSS_AND_DELAYS if left.low > 0 and left.value > rate.value / 10 else LOSS
 
 
-def _causes(
-    faults: Sequence[Fault], samplers: Sequence[Sampler], terms: Terms, effort: Effort
-) -> dict[str, Estimate]:
-    """Estimates the rate of each fault alone, and that of the network."""
-    causes: dict[str, Estimate] = {}
+def _named(faults: Sequence[Fault]) -> Iterator[tuple[str, Fault]]:
+    """Yields each fault with the name of its cause."""
     kinds = [fault.kind for fault in faults]
+    for fault in faults:
+        target = f" of {describe_target(fault.plan['do'])}" if kinds.count(fault.kind) > 1 else ""
+        yield fault.kind + target, fault
+
+
+def _rate_of(fault: Fault, samplers: Sequence[Sampler], terms: Terms, effort: Effort) -> Estimate:
+    """Estimates the rate of one fault alone."""
     # Several leaders share the trials, so each of their rates is less precise.
     shared = dataclasses.replace(
         effort,
         max_trials=effort.max_trials // len(samplers),
         relative_error=min(effort.relative_error * len(samplers) ** 0.5, 0.4),
     )
-    for fault in faults:
-        rates = samplers[0].map(partial(fault_rate, fault, terms=terms, effort=shared), samplers)
-        trials = sum(rate.trials for rate in rates)
-        rate = dataclasses.replace(max(rates, key=lambda rate: rate.high), trials=trials)
-        # A month mixes the terms of these leaders, so it lies between the best and the worst.
-        low = min(rate.low for rate in rates)
-        is_bound = terms.keep_timeouts or (terms.may_differ and rate.high > 3 * low)
-        if is_bound and rate.high > 0 and not (rate.at_most or rate.at_least):
-            rate = silences.upper_bound(trials, low, rate.high, terms.unlike or "leaders differ")
-        rate, name = dataclasses.replace(rate, low=low), fault.kind
-        if kinds.count(name) > 1:
-            name += f" of {describe_target(fault.plan['do'])}"
+    rates = samplers[0].map(partial(fault_rate, fault, terms=terms, effort=shared), samplers)
+    trials = sum(rate.trials for rate in rates)
+    rate: Estimate = max(rates, key=lambda rate: rate.high)
+    # A month mixes the terms of these leaders, so it lies between the best and the worst.
+    low = min(rate.low for rate in rates)
+    is_bound = terms.keep_timeouts or (terms.may_differ and rate.high > 3 * low)
+    if is_bound and rate.high > 0 and not (rate.at_most or rate.at_least):
+        return silences.upper_bound(trials, low, rate.high, terms.unlike or "leaders differ")
+    return dataclasses.replace(rate, low=low, trials=trials)
+
+
+def _causes(
+    faults: Sequence[Fault], samplers: Sequence[Sampler], terms: Terms, effort: Effort
+) -> dict[str, Estimate]:
+    """Estimates the rate of each fault alone, and that of the network."""
+    causes: dict[str, Estimate] = {}
+    for name, fault in _named(faults):
+        rate = _rate_of(fault, samplers, terms, effort)
         causes[name] = _sum([causes[name], rate]) if name in causes else rate
     # The network needs only as much effort as can change the sum, or its side of the limit.
     so_far, limit = _sum(causes.values()), effort.limit
@@ -439,6 +503,9 @@ def _total(
         if is_counted and counted.relative_half_width <= 2 * effort.relative_error:
             break
         if effort.decides(known.low, known.high) and (is_counted or not elections):
+            break
+        if (per_run := silences.least_per_run(counted, elections)) > (effort.limit or math.inf):
+            total = dataclasses.replace(total, low=max(total.low, min(per_run, total.value)))
             break
     if is_counted:
         return counted

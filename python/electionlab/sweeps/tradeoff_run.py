@@ -39,6 +39,8 @@ from electionlab.protocols.catalog import OptionsByNode, Protocol
 from electionlab.sweeps import silences, split_brain, spurious
 from electionlab.sweeps.choice import (
     ACCEPTABLE,
+    NO_LEADER,
+    TOO_MANY,
     TWO_LEADERS,
     UNDECIDED,
     UNFINISHED,
@@ -105,10 +107,10 @@ def tradeoff(
     """Finds the setting with the fastest failover among those with few enough spurious elections.
 
     It runs a `sweep` for the failovers, and estimates `spurious_elections` at each point. A setting
-    is acceptable if the upper end of its rate is within the limit, all of its failovers finish, and
-    few enough of them have two leaders at once. A setting that cannot be chosen may have a wide
-    interval or only a bound. The rates include loss, delays and ``actions``, but no client's
-    writes.
+    is acceptable if it elects a leader from a cold start and keeps it, the upper end of its rate is
+    within the limit, all of its failovers finish, and few enough of them have two leaders at once.
+    A setting that cannot be chosen may have a wide interval or only a bound. The rates include
+    loss, delays and ``actions``, but no client's writes.
 
     Args:
         protocol: As for `sweep`. It must replace a leader that has gone silent.
@@ -221,7 +223,8 @@ def tradeoff(
     if warning := search.sweep._violation_warning():
         warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
     # Bad settings are expected here, so what `sweep` would warn of is only noted.
-    return search.result(*(f"{s[0].upper()}{s[1:]}." for s in warnings_of(search.sweep, until)))
+    said = warnings_of(search.sweep, until, tolerated_share=0.01)
+    return search.result(*(f"{s[0].upper()}{s[1:]}." for s in said))
 
 
 def _failover_metric(names: Sequence[str]) -> str:
@@ -302,7 +305,8 @@ class _Search:
                     point = waiting.pop(0)
                     rough = self.rates.get(point)
                     # Only a rate on which the choice depends is worth a long count.
-                    matters = point in contenders and bool(rough and rough.high >= self.limit / 2)
+                    high = min(rough.high, rough.high_within_samples) if rough else 0
+                    matters = point in contenders and high >= self.limit / 2
                     work = self.job(point, rough=rough is None, counts_long=matters)
                     pool.submit(point, spurious.estimate_rate, *work, *where)
                 if ended := pool.next(POLL_S):
@@ -350,14 +354,21 @@ class _Search:
     def settings(self) -> list[Setting]:
         """Returns what is known of each point."""
         shares = split_brain.shares(self.sweep)
-        worse = [share.value > self.split_brain_limit for share in shares]
+
+        def objection(k: int) -> str:
+            if not self.rates.get(k, _UNKNOWN).elects:
+                return NO_LEADER
+            if shares[k].value > self.split_brain_limit:
+                return TWO_LEADERS
+            return UNFINISHED if self.failovers[k].censored else ""
+
         return [
             Setting(
                 point.values,
                 self.failovers[k],
                 self.rates.get(k, _UNKNOWN),
                 shares[k] if shares[k].trials else None,
-                TWO_LEADERS if worse[k] else UNFINISHED if self.failovers[k].censored else "",
+                objection(k),
                 point.protocol,
             )
             for k, point in enumerate(self.sweep.points)
@@ -403,7 +414,8 @@ class _Search:
             self.statistic,
             self.sweep,
         )
-        for point in self._contenders(UNDECIDED)[:1] if found.best else ():
+        needs_reason = found.best and not found._best_within_samples()
+        for point in self._contenders(UNDECIDED)[:1] if needs_reason else ():
             setting = found.settings[point]
             why = (
                 setting.spurious_per_month.warning or "The rate is too close to the limit to tell."
@@ -414,16 +426,18 @@ class _Search:
                 notes += (f"The failover of the best setting needs care: {doubt}.",)
             if best.split_brain is None:
                 notes += ("The experiment does not measure whether two nodes lead at once.",)
-        return dataclasses.replace(found, notes=(*notes, *self._assumptions()))
+        return dataclasses.replace(found, notes=(*notes, *self._assumptions(found.best)))
 
-    def _assumptions(self) -> Iterator[str]:
+    def _assumptions(self, best: Setting | None) -> Iterator[str]:
         """Says what the answer rests on, as far as the table does not show it."""
         configs = [point.definition["config"] for point in self.sweep.points]
         if any(config["network"] != configs[0]["network"] for config in configs):
             yield "The network is chosen too. For the best setting on each, make one call for each."
-        yield from dict.fromkeys(
-            note for _, rate in sorted(self.rates.items()) for note in rate.notes
-        )
+        # The answer depends on the best setting, and on the rival that came closest to the limit.
+        rivals = (self.rates.get(k, _UNKNOWN) for k in self._contenders(UNDECIDED, TOO_MANY))
+        rates = [best.spurious_per_month] if best else []
+        rates += sorted(rivals, key=lambda rate: rate.high)[:1]
+        yield from dict.fromkeys(note for rate in rates for note in rate.notes)
 
     def so_far(self) -> Any:
         """Returns the result after Ctrl-C. Until all points have failovers, it is a `Sweep`."""

@@ -32,7 +32,7 @@ TEST_CASE("options: printed options have names and units, and parse back unchang
           R"("stickiness_by_ticks": false, )"
           R"("reads": "confirmed", "clock_drift_bound_ppm": 0, "priorities": [], )"
           R"("non_voters": [], "witnesses": [], "quorum": "majority", "backoff_limit_ms": 0.0, )"
-          R"("priority_takeover": false, "failure_detector": false, )"
+          R"("priority_takeover": false, "failure_detector": false, "streams_heartbeats": true, )"
           R"("heartbeats_wait_for_disk": true, "vote_requests_wait_for_disk": true, )"
           R"("election_timer_waits_for_disk": false, "mutations": []})");
     CHECK(options_to_value(options_from_value<RaftOptions>(written)) == written);

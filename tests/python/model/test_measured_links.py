@@ -16,10 +16,10 @@ from electionlab.cli.arguments import with_links
 from electionlab.cli.sweep import read_toml, sweep_arguments
 
 
-def delays(gap_ms: float, loss: float, count: int = 20_000) -> Any:
+def delays(gap_ms: float, loss: float, count: int = 20_000, **options: Any) -> Any:
     """The delays of heartbeats on a TCP link with a latency of 1 ms and a timeout of 200 ms."""
     network = el.Network(one_way_delay_ms=1, loss_probability=loss, retransmission_timeout_ms=200)
-    raft = el.Raft(2, heartbeat_interval_ms=gap_ms, election_timeout_ms=(1e9, 1e9))
+    raft = el.Raft(2, heartbeat_interval_ms=gap_ms, election_timeout_ms=(1e9, 1e9), **options)
     cluster = el.Cluster(raft, network=network, initial_leader=1, seed=1)
     cluster.run(until=gap_ms * count)
     rows = cluster.trace.to_frame()
@@ -29,13 +29,16 @@ def delays(gap_ms: float, loss: float, count: int = 20_000) -> Any:
     return arrived.time_ms.to_numpy() - sent.time_ms.to_numpy()[: len(arrived)]
 
 
-@pytest.mark.parametrize("gap_ms", [70, 20_000])
-def test_tcp_delays_follow_the_closed_formula(gap_ms: float) -> None:
+@pytest.mark.parametrize(
+    ("gap_ms", "streams", "first_ms"), [(70, True, 72), (70, False, 200), (20_000, True, 200)]
+)
+def test_tcp_delays_follow_the_closed_formula(gap_ms: float, streams: bool, first_ms: int) -> None:
     """A message is at most x late if the j-th one before it is at most x + j * gap late."""
-    loss, late = 0.15, delays(gap_ms, 0.15) - 1
-    for x in (1, 199, 201, 599, 601, 1401):
-        attempts = np.floor(np.log2((x + gap_ms * np.arange(10_000)) / 200 + 1)) + 1
-        expected = np.prod(1 - loss**attempts)
+    loss, late = 0.15, delays(gap_ms, 0.15, streams_heartbeats=streams) - 1
+    steps = first_ms + 200 * (2 ** np.arange(16) - 1)
+    for x in (1, *(steps[:3] - 1), *(steps[:3] + 1)):
+        passed = np.searchsorted(steps, x + gap_ms * np.arange(10_000), side="right")
+        expected = np.prod(1 - loss * (2 * loss - loss**2) ** passed)
         assert np.mean(late <= x) == pytest.approx(expected, abs=0.02 if gap_ms < 200 else 0.006)
 
 

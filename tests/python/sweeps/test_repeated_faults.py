@@ -52,20 +52,31 @@ def test_pauses_and_outages_add_up_to_what_a_cluster_counts(family: str) -> None
     assert 0.6 < COUNTING["estimate"](case, 1, **ROUGH).value / counted < 1.6
 
 
-def test_a_pause_may_be_longer_than_the_longest_sample() -> None:
+def test_a_pause_beyond_the_longest_sample_raises_only_the_upper_end() -> None:
     samples = el.delays.lognormal(20, 1).sample_ms(200)
     raft = el.Raft(3, election_timeout_ms=(2 * samples.max(), 4 * samples.max()))
-    seen, right, bounded = (
-        spurious_elections(raft, actions=hourly(pause("leader"), length), **ROUGH)
-        for length in (el.delays.empirical(samples), el.delays.lognormal(20, 1), (0, samples.max()))
-    )
-    assert right.value / 10 < seen.value < 10 * right.value
-    assert bounded.high == 0
+
+    def rate(length: Any) -> Any:
+        return spurious_elections(raft, actions=hourly(pause("leader"), length), **ROUGH)
+
+    with pytest.warns(el.types.UsageWarning, match="beyond the longest sample"):
+        seen = rate(el.delays.empirical(samples))
+    right = rate(el.delays.lognormal(20, 1))
+    assert right.value / 10 < seen.high == seen.causes["pauses"].high < 10 * right.value
+    assert seen.low == seen.value == seen.high_within_samples == rate((0, samples.max())).high == 0
 
 
 def test_equal_samples_get_a_tail_too() -> None:
     faults = hourly(pause("leader"), el.delays.empirical([50] * 20))
-    assert 0.01 < spurious_elections(el.Raft(3), actions=faults, **ROUGH).value < 720 / 21
+    with pytest.warns(el.types.UsageWarning, match="beyond the longest sample"):
+        assert 0.01 < spurious_elections(el.Raft(3), actions=faults, **ROUGH).high < 720 / 21
+
+
+def test_samples_that_cause_elections_give_their_own_rate() -> None:
+    """Of 100 gaps between the samples, ten lie above every timeout and one reaches across."""
+    faults = hourly(pause("leader"), el.delays.empirical([10] * 90 + [2000] * 11))
+    rate = spurious_elections(el.Raft(3), actions=faults, **ROUGH)
+    assert rate.low < 720 * 0.109 < rate.high < 1.5 * rate.low
 
 
 def test_a_histogram_whose_longest_samples_have_no_limit_is_pointed_out() -> None:
@@ -166,15 +177,15 @@ def test_a_product_that_uses_tcp_warns_of_loss_without_it(product: Any) -> None:
         el.sweeps.tradeoff(product, {"nodes": [5]}, network=lossy, trials=10)
 
 
-def test_tcp_resends_after_200_ms_and_the_round_trip_of_each_link() -> None:
+def test_tcp_resends_after_210_ms_and_the_round_trip_of_each_link() -> None:
     pings = {1: {2: 10, 3: 100}, 2: {3: 100}}
     own = {(2, 3): el.Link(retransmission_timeout_ms=50), (3, 1): el.Link(loss_probability=0.1)}
     links = el.Network(transport="tcp", round_trip_ms=pings, links=own).to_config()["links"]
     waits = {
         (one["sender"], one["receiver"]): one["link"]["retransmission_timeout_ms"] for one in links
     }
-    assert waits == {(1, 2): 210, (2, 1): 210, (1, 3): 300, (3, 1): 300, (2, 3): 50, (3, 2): 300}
-    assert el.Network(transport="tcp").to_config()["retransmission_timeout_ms"] == 215
+    assert waits == {(1, 2): 220, (2, 1): 220, (1, 3): 310, (3, 1): 310, (2, 3): 50, (3, 2): 310}
+    assert el.Network(transport="tcp").to_config()["retransmission_timeout_ms"] == 225
     with pytest.raises(ValueError, match="transport='quic'"):
         el.Network(transport="quic")
 

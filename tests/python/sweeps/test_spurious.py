@@ -289,7 +289,8 @@ def test_tcp_with_many_heartbeats_per_timeout_matches_the_formula() -> None:
     protocol = el.MultiPaxos(3, leader_timeout_ms=(4000, 8000))
     network = el.Network(round_trip_ms=620, loss_probability=0.001, transport="tcp")
     rate = el.sweeps.spurious_elections(protocol, network, max_trials=3000, count_events=0, seed=1)
-    # A heartbeat must be lost three times, and TCP waits for 1 + 2 + 4 times 820 ms meanwhile.
+    # A heartbeat is lost, and so are three resends or their acknowledgements. The first resend
+    # takes 50 + 620 ms, and the others 1 + 2 + 4 times 830 ms.
     heartbeats = 2 * 30 * 86_400_000 / 50
-    expected = heartbeats * 0.001**3 * (7 * 820 + 50 - 4000) / 4000
+    expected = heartbeats * 0.001 * 0.002**3 * (670 + 7 * 830 + 50 - 4000) / 4000
     assert 0.75 * expected < rate.low < rate.high < 1.3 * expected

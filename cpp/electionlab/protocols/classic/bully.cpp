@@ -45,6 +45,7 @@ About Bully::about() {
 EL_SMALL Facts Bully::facts(const Options& options, NodeId) {
     return {.usual_leader = UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
             .time_scale = options.leader_timeout.max,
             .election_time = options.answer_timeout + options.coordinator_timeout,
             .detection_timer = "leader",

@@ -43,6 +43,7 @@ About Ring::about() {
 EL_SMALL Facts Ring::facts(const Options& options, NodeId nodes) {
     return {.usual_leader = UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
             .time_scale = options.leader_timeout.max,
             .election_time =
                 std::max(options.round_timeout, capped_product(options.ack_timeout, 2 * nodes)),

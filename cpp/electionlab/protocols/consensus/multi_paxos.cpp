@@ -69,6 +69,7 @@ EL_SMALL Facts MultiPaxos::facts(const Options& options, NodeId nodes) {
     const bool is_ranked = options.rank_step.ns > 0;
     return {.usual_leader = is_ranked ? UsualLeader::lowest : UsualLeader::any,
             .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
             .time_scale = options.leader_timeout.max,
             .election_time = capped_product(options.rank_step, is_ranked ? nodes : 0),
             .detection_timer = "leader",

@@ -44,6 +44,7 @@ About Viewstamped::about() {
 EL_SMALL Facts Viewstamped::facts(const Options& options, NodeId) {
     return {.usual_leader = UsualLeader::any,
             .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
             .time_scale = options.leader_timeout,
             .election_time = options.view_change_timeout + options.retry_interval,
             .detection_timer = "leader",

@@ -171,6 +171,7 @@ EL_SMALL Facts Zab::facts(const Options& options, NodeId) {
     // The highest node wins a cold start, but it does not take over from another leader.
     return {.usual_leader = options.histories.empty() ? UsualLeader::any : UsualLeader::unknown,
             .heartbeat_interval = {options.tick.ns / 2},
+            .streams_heartbeats = true,
             .time_scale = capped_product(options.tick, options.sync_limit),
             .election_time = capped_product(options.tick, options.init_limit) +
                              options.finalize_wait + options.max_notification_interval,

@@ -42,6 +42,7 @@ EL_SMALL Facts HeartbeatElection::facts(const Options& options, NodeId) {
     return {.usual_leader =
                 options.prefers == Preference::lowest ? UsualLeader::lowest : UsualLeader::highest,
             .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
             .time_scale = PeerWatch().begin(options, Instant{}),
             .detection_timer = "suspect",
             .deadlines = {.heartbeat = has_deadline ? options.timeout : Duration{}}};

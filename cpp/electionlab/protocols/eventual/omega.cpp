@@ -33,6 +33,7 @@ About Omega::about() {
 EL_SMALL Facts Omega::facts(const Options& options, NodeId) {
     return {.usual_leader = UsualLeader::lowest,
             .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
             .time_scale = options.timeout,
             .detection_timer = "silence",
             .timeouts_grow = true,

@@ -262,6 +262,7 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
     return {
         .usual_leader = are_alike ? UsualLeader::any : UsualLeader::unknown,
         .heartbeat_interval = options.heartbeat_interval,
+        .streams_heartbeats = extensions.streams_heartbeats,
         .time_scale = longest,
         .election_time = std::max(options.candidate_timeouts.longest(), extensions.quorum_timeout),
         .detection_timer = "election",

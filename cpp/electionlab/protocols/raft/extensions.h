@@ -63,6 +63,7 @@ struct RaftExtensionOptions {
     Duration backoff_limit{};
     bool priority_takeover = false;
     bool failure_detector = false;
+    bool streams_heartbeats = true;
     bool heartbeats_wait_for_disk = true;
     bool vote_requests_wait_for_disk = true;
     bool election_timer_waits_for_disk = false;
@@ -119,6 +120,9 @@ struct RaftExtensionOptions {
         option("failure_detector", self.failure_detector,
                "Every process tells all others at each heartbeat interval that it is alive, even "
                "while it writes. They count this like a heartbeat or an answer to one.");
+        option("streams_heartbeats", self.streams_heartbeats,
+               "Whether the real system sends heartbeats without waiting for answers, as etcd "
+               "does and hashicorp/raft does not. It decides only how soon TCP resends a message.");
         option("heartbeats_wait_for_disk", self.heartbeats_wait_for_disk,
                "Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer "
                "them while they write, as in hashicorp/raft.");
