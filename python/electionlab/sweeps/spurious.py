@@ -54,14 +54,6 @@ from electionlab.sweeps.repeated_faults import (
 from electionlab.sweeps.silences import Effort, IdleCluster, Job, Sampler, Terms
 
 LOSS, DELAYS, LOSS_AND_DELAYS = "loss", "delays", "loss and delays"
-BEYOND_SAMPLES = (
-    "The samples cannot tell this rate. Most of its upper end comes from faults that are assumed "
-    "beyond the longest sample."
-)
-TCP_NOTE = (
-    "Loss is over TCP. Against Linux, its model was mostly 1 to 3 times too high at up to 1 % "
-    "loss, and up to 2 times too low at 20 %."
-)
 _AnyRate = TypeVar("_AnyRate", bound=Estimate)
 
 
@@ -285,16 +277,25 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault], *, loss_matters: bool) ->
             "Delays are over UDP. Over TCP, one late message holds up all later ones, so the rate "
             "can be far higher; see Network(transport='tcp')."
         )
-    if "TCP" in lossy and loss_matters:
-        yield TCP_NOTE
+    # docs/validation/real_elections.md has these measurements.
+    if "TCP" in lossy and loss_matters and idle.protocol.facts["streams_heartbeats"]:
+        yield (
+            "Loss is over TCP. At up to 1 % loss, its model was within a factor of 3 of Linux in "
+            "nine of ten settings, and otherwise too high. At 20 %, it was up to 2.6 times too low."
+        )
+    elif "TCP" in lossy and loss_matters:
+        yield (
+            "Loss is over TCP. For a sender that waits for answers, its model gave 0.8 to 20 times "
+            "the silences of Linux at up to 1 % loss. We have not measured higher loss."
+        )
     if "outages" in kinds and "TCP" in transports(idle.config["network"], lossy=False):
         yield "Real TCP backs off in an outage, so its silences last up to twice as long as these."
     for length in values_named(idle.config["actions"], "repair_after_ms"):
         if isinstance(length, dict) and length["kind"] == "empirical":
             samples = Delay(length)._samples_ms()
             yield (
-                f"The upper end assumes that one fault in {samples.size + 1:,} outlasts the longest "
-                f"sample, {duration(samples[-1], precise=True)}, with a log-normal tail."
+                f"The upper end assumes that one fault in {samples.size + 1:,} outlasts the "
+                f"longest sample, {duration(samples[-1], precise=True)}, with a log-normal tail."
             )
     if "percentiles" in values_named(idle.config["actions"], "kind"):
         yield "Beyond the given percentiles or buckets, faults are taken to have a log-normal tail."
@@ -370,6 +371,13 @@ def _with_tails(
 ) -> Rate:
     """Raises the upper end by the faults that are assumed beyond the longest of their samples."""
     causes, high = dict(rate.causes), rate.high
+    # The tail is an assumption, so a rough bound is enough.
+    effort = dataclasses.replace(
+        effort,
+        relative_error=0.15,
+        max_trials=min(effort.max_trials, 5000),
+        negligible=max(effort.negligible, high / 20),
+    )
     for name, fault in _named(faults) if high < math.inf else ():
         if tail := fault.beyond_samples():
             more = _rate_of(tail, samplers, terms, effort).high
@@ -382,7 +390,12 @@ def _raised(rate: _AnyRate, more: float) -> _AnyRate:
     high = rate.high + more
     if more <= rate.high:
         return dataclasses.replace(rate, high=high)
-    warning = BEYOND_SAMPLES if more > NEGLIGIBLE else rate.warning
+    warning = rate.warning
+    if more > NEGLIGIBLE:
+        warning = (
+            "The samples cannot tell this rate. Most of its upper end comes from faults that are "
+            "assumed beyond the longest sample."
+        )
     return dataclasses.replace(rate, high=high, at_most=high < math.inf, warning=warning)
 
 
