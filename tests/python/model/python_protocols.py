@@ -302,3 +302,37 @@ class LeaseElection(el.UserProtocol):
         elif message.kind == "Refused" and message.highest_token_seen > ctx.memory["token"]:
             ctx.memory.update(token=0, leader=0)
             ctx.cancel_timer("work")
+
+
+class LowestLeads(el.UserProtocol):
+    """The lowest live node leads, as in the guide to protocols. It ignores the initial leader."""
+
+    messages = ("Heartbeat",)
+    timers = ("heartbeat", "silence")
+
+    def __init__(self, nodes: int, leader_timeout_ms: float = 120) -> None:
+        super().__init__(nodes)
+        self.leader_timeout_ms = leader_timeout_ms
+
+    def memory(self, node: int) -> dict[str, Any]:
+        return {"leader": None}
+
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int | None, int]:
+        leader = ctx.memory["leader"]
+        return "leader" if leader == ctx.node else "follower", leader, 0
+
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
+        ctx.set_timer("silence", self.leader_timeout_ms + 20 * self.labels.index(ctx.node))
+
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
+        ctx.memory["leader"] = ctx.node
+        ctx.broadcast("Heartbeat")
+        ctx.set_timer("heartbeat", 40)
+
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
+        if sender < ctx.node:
+            ctx.memory["leader"] = sender
+            ctx.cancel_timer("heartbeat")
+            self.on_start(ctx)

@@ -1279,6 +1279,13 @@ def test_a_change_of_shared_state_warns_in_a_run_and_fails_a_check(name: str) ->
         el.checker.check_eventually(ticking(SHARED_CHANGES[name])(2), lambda _: False)
 
 
+def test_a_run_survives_that_another_thread_is_importing_numpys_generator(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.delattr(np.random, "get_state")
+    el.Cluster(ticking(lambda _: None)(2), seed=1).run_for(100)
+
+
 @pytest.mark.parametrize(
     "act", [lambda p: p.large.append(1), functools.partial(lambda _: random.random())]
 )

@@ -101,6 +101,31 @@ def test_a_real_session_timeout_needs_no_second_option() -> None:
         assert copy.replace(session_timeout_ms=600).options["tick_ms"] == 100
 
 
+@pytest.mark.parametrize("session_ms", [4000, 4001, 5000, 5999])
+@pytest.mark.parametrize("kind", [el.ZkRecipe, el.ZkLock])
+def test_a_session_expires_evenly_within_one_tick_after_its_timeout(
+    kind: Any, session_ms: int
+) -> None:
+    """ZooKeeper 3.9.5 with this tick ended sessions of 5 s after 5.02 to 6.88 s of silence."""
+    protocol, instant = (
+        kind(2, session_timeout_ms=session_ms, tick_ms=2000),
+        el.Network(round_trip_ms=0),
+    )
+    late_ms = []
+    for seed in range(100):
+        cluster = el.Cluster(protocol, network=instant, initial_leader=1, seed=seed)
+        cluster.run(session_ms / 3 + 1)  # just after the first ping
+        cluster.crash(1)
+        late_ms.append(cluster.run_until_new_leader().at_ms - session_ms / 3 - session_ms)
+    assert 0 <= min(late_ms) < 200
+    assert 1800 < max(late_ms) <= 2000
+
+
+def test_a_session_with_a_part_of_a_tick_can_be_checked_without_clocks() -> None:
+    recipe = el.ZkRecipe(2, session_timeout_ms=125, tick_ms=50)
+    assert "clock" not in el.check(recipe, bounds=el.checker.Bounds(states=3000)).bounds_hit
+
+
 def test_the_rounding_of_a_derived_tick_does_not_lengthen_a_session() -> None:
     result = el.sweep(el.ZkRecipe(3, session_timeout_ms=2000), trials=20, threads=1)
     assert result["elected_ms"].max() < 2000 * 7 / 6 + 40  # a tick and four messages

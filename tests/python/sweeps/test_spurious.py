@@ -95,6 +95,30 @@ def test_a_protocol_in_python_has_the_rate_of_the_formula() -> None:
     assert is_near(rate, by_formula(3, 150, 300, 0.1))
 
 
+class ElectsFirst(PythonRaft):
+    """It ignores the initial leader, so any node may win. In some runs, nobody ever tries."""
+
+    def __init__(self, nodes: int, asleep: float = 0) -> None:
+        super().__init__(nodes)
+        self.asleep = asleep
+
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
+        if ctx.random.random() >= self.asleep:
+            self.wait_for_leader(ctx)
+
+
+@pytest.mark.slow
+@pytest.mark.not_in_ci
+def test_a_protocol_that_elects_any_node_first_has_the_rate_of_the_formula() -> None:
+    rate = spurious_elections(ElectsFirst(5), LOSSY, relative_error=0.15, count_events=0)
+    assert is_near(rate, by_formula(5, 150, 300, 0.02))
+
+
+def test_no_rate_is_given_if_trials_begin_without_a_leader() -> None:
+    with pytest.raises(ValueError, match="1 % of the trials"):
+        spurious_elections(ElectsFirst(3, asleep=0.4), LOSSY, progress=False)
+
+
 class Patient(el.TimeoutPolicy):
     def timeout(self, state: Any, node: Any) -> tuple[int, int]:
         return 260, 360

@@ -9,10 +9,12 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 import electionlab as el
 from electionlab.sweeps import tradeoff
+from tests.python.model.python_protocols import LowestLeads
 from tests.python.sweeps.test_spurious import LOSSY, by_formula
 from tests.support import ROOT
 from tests.waiting import ctrl_c_after, ctrl_c_raises
@@ -199,3 +201,76 @@ def test_the_best_setting_gets_a_rate_although_its_bound_is_just_within_the_limi
 def test_bad_input_is_explained(given: Any, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         tradeoff(**{"protocol": el.Raft(3), "trials": 10, **given})
+
+
+def test_a_lease_that_is_stable_only_if_it_is_already_held_is_ruled_out() -> None:
+    wan = el.Network(transport="tcp", round_trip_ms=(290, 310))
+    result = tradeoff(el.Lease(3), {"lease_ttl_ms": [500, 1000]}, network=wan, **CHEAP)
+    assert list(result.to_frame().verdict) == ["too many elections", "best"]
+    cluster = el.Cluster(result.settings[0].protocol, network=wan, seed=1, record=False)
+    cluster.run_for(600_000)
+    counted = cluster.metrics["spurious_elections"] * 30 * 144
+    assert counted / 2 < result.settings[0].spurious_per_month.low < 1.1 * counted
+
+
+def test_a_session_that_elects_nobody_from_a_cold_start_is_ruled_out() -> None:
+    wan = el.Network(transport="tcp", round_trip_ms=(145, 155))
+    result = tradeoff(el.ZkRecipe(3), {"session_timeout_ms": [300, 1000]}, network=wan, **CHEAP)
+    assert list(result.to_frame().verdict) == ["no leader", "best"]
+
+
+def test_one_distant_follower_leaves_the_rate_of_prevote_known() -> None:
+    far = el.Link(one_way_delay_ms=200)
+    network = el.Network(
+        loss_probability=0.1, links={((1, 2, 3, 4), 5): far, (5, (1, 2, 3, 4)): far}
+    )
+    result = tradeoff(el.Raft(5, pre_vote=True), ranges(200), network=network, **CHEAP)
+    assert result.settings[0].spurious_per_month.high < np.inf
+
+
+def test_a_choice_that_rests_on_the_tail_of_samples_says_so_first() -> None:
+    lengths = el.delays.empirical(np.geomspace(1, 200, 50))
+    pauses = el.actions.at_random(
+        el.actions.pause("leader"), every_ms=3.6e6, repair_after_ms=lengths
+    )
+    for lows, best, says in ((400, 20_000), 1, True), ((400,), None, True), ((20_000,), 0, False):
+        result = tradeoff(el.Raft(3), ranges(*lows), actions=pauses, **CHEAP)
+        assert result.best is (None if best is None else result.settings[best])
+        assert "too many elections" not in list(result.to_frame().verdict)
+        first_sentence = " ".join(str(result).split()).split(". ")[0]
+        for text in first_sentence, result.plot().get_title("left").replace("\n", " "):
+            assert ("beyond the longest sample" in text) == says
+
+
+def test_a_setting_whose_short_runs_exceed_the_limit_gets_no_further_trials() -> None:
+    """All links to node 1 are bad, so elections go on until that node leads."""
+    bad = el.Network(links={((2, 3), 1): el.Link(loss_probability=0.3)})
+    raft = el.Raft(3, priorities=[100, 100, 100])
+    result = tradeoff(raft, ranges(150), network=bad, tolerated_per_month=0.01, **CHEAP)
+    assert list(result.to_frame().verdict) == ["too many elections"]
+    assert result.settings[0].spurious_per_month.trials < 10
+
+
+def test_the_model_of_tcp_is_mentioned_only_if_loss_bears_on_the_choice() -> None:
+    def mentions_tcp(*lows: int) -> bool:
+        tcp = el.Network(transport="tcp", loss_probability=1e-4)
+        return any(
+            "TCP" in n for n in tradeoff(el.Raft(3), ranges(*lows), network=tcp, **CHEAP).notes
+        )
+
+    assert mentions_tcp(150, 3000)
+    assert not mentions_tcp(3000, 6000)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("loss", "timeout_ms", "losses"), [(0.05, 120, 3), (0.01, 200, 5)])
+def test_a_protocol_that_ignores_the_initial_leader_has_the_rate_of_the_formula(
+    loss: float, timeout_ms: int, losses: int
+) -> None:
+    """Node 2 takes over after these losses in a row, and node 3 does so half of the time."""
+    over, network = {"leader_timeout_ms": [timeout_ms]}, el.Network(loss_probability=loss)
+    result = tradeoff(LowestLeads(3), over, network=network, trials=30, max_trials=3000)
+    heartbeats = 30 * 864e5 / 40
+    expected = heartbeats * (1 - loss) * 1.5 * loss**losses
+    rate = result.settings[0].spurious_per_month
+    assert rate.low / 1.5 < expected < 1.5 * rate.high < 10 * expected
