@@ -122,7 +122,7 @@ def test_split_votes_and_spurious_elections_are_as_frequent_as_predicted() -> No
     assert book.ours == pytest.approx(book.real, rel=0.2)
     best = [run.choice.best.values for run in (book, changed["tolerated_per_month=200"])]
     assert [values["election_timeout_ms"] for values in best] == [(200, 350), (150, 300)]
-    assert 3e5 < book.over_tcp.value / book.real < 3e6
+    assert 2e4 < book.over_tcp.value / book.real < 1e5
     best = [run.realistic.best.values for run in (book, changed["actions=[]"])]
     assert [values["election_timeout_ms"] for values in best] == [(1600, 1900), (800, 1100)]
 
@@ -210,7 +210,7 @@ def test_the_recipe_needs_no_majority_but_a_leader_that_steps_down() -> None:
     assert notebook(6).after("trusting").cluster.acting_leaders == [1, 2]
     metrics = changed["step_down_on_disconnect=True"].cluster.metrics
     assert metrics["split_brain_ms"] == 0
-    assert 150 < metrics["no_leader_ms"] < 170
+    assert 120 < metrics["no_leader_ms"] < 140
     for run in (book, changed["(2, 2, 4)"]):
         assert run.best_server(run.histories) == run.cluster.leader
 
