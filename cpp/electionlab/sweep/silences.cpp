@@ -296,12 +296,11 @@ class Sampler final : public DelaySource {
     // The silences hit the links of the initial leader, but a protocol may ignore that setting and
     // elect another node. Such a run starts again, with other random numbers.
     EL_COLD void warm_up(std::uint64_t trial) {
-        const Monitor& monitor = simulation_.monitor();
         const SimulationConfig& config = simulation_.config();
         for (std::uint64_t again = 1; warm_up_.ns > 0 && !stop_; ++again) {
             run_until(Instant{} + warm_up_, [](const Simulation&) { return false; });
-            const bool fits = monitor.incumbent() == config.initial_leader;
-            if (monitor.incumbent() == no_node || (fits && monitor.incumbent_is_agreed()) ||
+            const NodeId leader = simulation_.monitor().incumbent();
+            if (leader == no_node || leader == config.initial_leader ||
                 again > 5 * std::uint64_t{simulation_.members()}) {
                 return;
             }

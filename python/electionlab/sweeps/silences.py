@@ -18,7 +18,7 @@ from electionlab import _core
 from electionlab._util.labels import Label
 from electionlab._util.text import compact
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.experiments import engine_protocol, nodes_differ
+from electionlab.experiments import engine_protocol, long_enough_ms, nodes_differ
 from electionlab.model.network import Link, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol, own_policy, with_named_policy
@@ -78,6 +78,12 @@ class IdleCluster:
     config: Mapping[str, Any]
     warm_up_ms: float = 0.0
 
+    def switched_on(self) -> IdleCluster:
+        """Returns a copy without late starts, because an idle cluster has long been running."""
+        at_once = {"start_ms": 0}
+        nodes = [own | {"config": own["config"] | at_once} for own in self.config["nodes"]]
+        return self.replace(every_node=self.config["every_node"] | at_once, nodes=nodes)
+
     def start(self, leader: Label | None, trial: int = 0, *, record: bool = False) -> Cluster:
         """Builds the cluster at time 0."""
         work = Work(*engine_protocol(self.protocol), {**self.config, "initial_leader": leader}, {})
@@ -92,11 +98,14 @@ class IdleCluster:
         longest_ms, leaderless = 0.0, 0
         for trial in range(_FIRST_ELECTIONS):
             cluster = self.start(leader, trial)
-            if cluster.run_until_leader(0):
+            cluster.run(0)
+            if cluster.acting_leaders == [leader] and not trial:
                 return self
-            if cluster.run_until_leader(agreed=True):
+            if cluster.run_until_leader():
+                # The followers may never say whom they follow.
+                cluster.run_until_leader(long_enough_ms(self.protocol, self.config), agreed=True)
                 longest_ms = max(longest_ms, cluster.now)
-            elif cluster.leader is None:
+            else:
                 leaderless += 1
                 _check_leaderless(self, leaderless, _FIRST_ELECTIONS)
         return dataclasses.replace(self, warm_up_ms=self.warm_up_ms + longest_ms)
@@ -198,8 +207,9 @@ def network_rate(samplers: Sequence[Sampler], effort: Effort) -> Estimate:
         settled = terms.are_sampled(longest_share)
         precise = counted.relative_half_width <= 2 * effort.relative_error
         if (least := least_per_run(counted, elections)) > (effort.limit or math.inf):
-            reason = unlike or "leaders differ"
-            return counted if settled else upper_bound(counted.trials, least, counted.high, reason)
+            if settled:
+                return dataclasses.replace(counted, low=max(counted.low, least))
+            return upper_bound(counted.trials, least, counted.high, unlike or "leaders differ")
         if elections >= ENOUGH_ELECTIONS and settled:
             if (precise and not may_differ) or effort.decides(counted.low, counted.high):
                 return counted
@@ -257,7 +267,7 @@ def _cost_of_counting(sampler: Sampler, high: float, effort: Effort, *, at_most:
     limit = effort.limit or 1.0
     if high > limit and (effort.limit or not at_most):
         goal, events = (
-            f"to show fewer than {compact(limit)} a month",
+            f"to show that the network causes fewer than {compact(limit)} a month",
             _events_to_exclude(sampler, limit),
         )
     else:
@@ -346,10 +356,12 @@ def cold_starts(sampler: Sampler) -> tuple[int, float] | None:
         if not cluster.run_until_leader():
             return None
         cluster.run_for(span_ms, max_events=MAX_COUNT_EVENTS)
-        before = cluster.metrics["spurious_elections"]
+        before = cluster.metrics
         cluster.run_for(span_ms, max_events=MAX_COUNT_EVENTS)
-        found = cluster.metrics["spurious_elections"] - before
-        return found if cluster.run_until_leader() else None
+        elections, no_leader_ms = (
+            cluster.metrics[name] - before[name] for name in ("spurious_elections", "no_leader_ms")
+        )
+        return elections if no_leader_ms < 0.999 * span_ms or cluster.run_until_leader() else None
 
     counts = list(sampler.map(count, range(_COUNTED_RUNS)))
     return None if None in counts else (sum(counts), len(counts) * span_ms / MONTH_MS)

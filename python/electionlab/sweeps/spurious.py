@@ -193,7 +193,7 @@ def spurious_elections(
             **setup, initial_leader=initial_leader, seed=whole_number("seed", seed, 0, 2**63 - 1)
         ),
         0.0 if warm_up_ms is None else milliseconds("warm_up_ms", warm_up_ms),
-    )
+    ).switched_on()
     effort = Effort(
         whole_number("count_events", count_events, 0, silences.MAX_COUNT_EVENTS),
         real_number("relative_error", relative_error, above=0),
@@ -280,8 +280,9 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault], *, loss_matters: bool) ->
     # docs/validation/real_elections.md has these measurements.
     if "TCP" in lossy and loss_matters and idle.protocol.facts["streams_heartbeats"]:
         yield (
-            "Loss is over TCP. At up to 1 % loss, its model was within a factor of 3 of Linux in "
-            "nine of ten settings, and otherwise too high. At 20 %, it was up to 2.6 times too low."
+            "Loss is over TCP. For one-way streams with up to 1 % loss, its model was within a "
+            "factor of 3 of Linux in nine of ten settings, and otherwise too high. At 20 %, it was "
+            "up to 2.6 times too low."
         )
     elif "TCP" in lossy and loss_matters:
         yield (
@@ -387,16 +388,14 @@ def _with_tails(
 
 
 def _raised(rate: _AnyRate, more: float) -> _AnyRate:
-    high = rate.high + more
-    if more <= rate.high:
-        return dataclasses.replace(rate, high=high)
-    warning = rate.warning
-    if more > NEGLIGIBLE:
+    high, warning = rate.high + more, rate.warning
+    if more > max(rate.high, NEGLIGIBLE):
         warning = (
             "The samples cannot tell this rate. Most of its upper end comes from faults that are "
             "assumed beyond the longest sample."
         )
-    return dataclasses.replace(rate, high=high, at_most=high < math.inf, warning=warning)
+    value = high if rate.at_most and rate.value == rate.high else rate.value
+    return dataclasses.replace(rate, value=value, high=high, warning=warning)
 
 
 def _samplers(idle: IdleCluster, parallel_map: Callable[..., Any], job: Job) -> list[Sampler]:

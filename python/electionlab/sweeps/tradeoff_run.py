@@ -345,10 +345,7 @@ class _Search:
         elif not counts_long:
             events = min(events, usual)
         config = {**point.work.config, "seed": seed}
-        # In an idle cluster, all machines have long been switched on.
-        config["every_node"] = config["every_node"] | {"start_ms": 0}
-        config["nodes"] = [n | {"config": n["config"] | {"start_ms": 0}} for n in config["nodes"]]
-        idle = silences.IdleCluster(point.protocol, config, point.warm_up_ms)
+        idle = silences.IdleCluster(point.protocol, config, point.warm_up_ms).switched_on()
         return idle, silences.Effort(events, error, trials, limit=self.limit)
 
     def settings(self) -> list[Setting]:

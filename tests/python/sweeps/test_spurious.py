@@ -15,7 +15,7 @@ import pytest
 import electionlab as el
 from electionlab.sweeps import spurious_elections
 from electionlab.sweeps.deadlines import MONTH_MS
-from tests.python.model.python_protocols import PythonRaft
+from tests.python.model.python_protocols import LowestLeads, PythonRaft
 from tests.support import ROOT
 from tests.waiting import ctrl_c_raises
 
@@ -112,6 +112,36 @@ class ElectsFirst(PythonRaft):
 def test_a_protocol_that_elects_any_node_first_has_the_rate_of_the_formula() -> None:
     rate = spurious_elections(ElectsFirst(5), LOSSY, relative_error=0.15, count_events=0)
     assert is_near(rate, by_formula(5, 150, 300, 0.02))
+
+
+class AllClaim(LowestLeads):
+    """Every node begins as a leader, and gives way when it hears from a lower one."""
+
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
+        if ctx.memory["leader"] is None:
+            return self.on_timer(ctx, "heartbeat")
+        return super().on_start(ctx)
+
+
+class Quiet(LowestLeads):
+    """Followers do not say whom they follow, so the nodes never agree."""
+
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int | None, int]:
+        role, leader, epoch = super().view(ctx)
+        return role, leader if role == "leader" else None, epoch
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [AllClaim, pytest.param(Quiet, marks=pytest.mark.not_in_ci)])
+def test_the_first_election_is_not_taken_for_a_spurious_one(kind: Any) -> None:
+    """Node 2 takes over after three losses in a row, and node 3 does so half of the time."""
+    rate = spurious_elections(kind(3), LOSSY, relative_error=0.15, count_events=0)
+    assert is_near(rate, MONTH_MS / 40 * 0.98 * 1.5 * 0.02**3)
+
+
+def test_a_machine_that_starts_late_is_running_in_an_idle_cluster() -> None:
+    late = {3: el.Machine(start_ms=5000)}
+    assert spurious_elections(el.Raft(3), machines=late, count_events=0).high == 0
 
 
 def test_no_rate_is_given_if_trials_begin_without_a_leader() -> None:

@@ -245,10 +245,16 @@ def test_a_choice_that_rests_on_the_tail_of_samples_says_so_first() -> None:
 def test_a_setting_whose_short_runs_exceed_the_limit_gets_no_further_trials() -> None:
     """All links to node 1 are bad, so elections go on until that node leads."""
     bad = el.Network(links={((2, 3), 1): el.Link(loss_probability=0.3)})
-    raft = el.Raft(3, priorities=[100, 100, 100])
-    result = tradeoff(raft, ranges(150), network=bad, tolerated_per_month=0.01, **CHEAP)
+    result = tradeoff(el.Raft(3), ranges(150), network=bad, tolerated_per_month=0.01, **CHEAP)
     assert list(result.to_frame().verdict) == ["too many elections"]
     assert result.settings[0].spurious_per_month.trials < 10
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_few_counted_elections_rule_out_a_setting_if_the_limit_is_low(seed: int) -> None:
+    tcp, over = el.Network(loss_probability=0.003, transport="tcp"), {"heartbeat_interval_ms": [50]}
+    result = tradeoff(el.Raft(3), over, network=tcp, tolerated_per_month=0.01, seed=seed, trials=50)
+    assert list(result.to_frame().verdict) == ["too many elections"]
 
 
 def test_the_model_of_tcp_is_mentioned_only_if_loss_bears_on_the_choice() -> None:
