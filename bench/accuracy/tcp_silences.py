@@ -78,6 +78,8 @@ def run_plan(program: str, rows: dict[int, list[str]], seconds: int) -> dict[Any
             drop_packets(rows, dict.fromkeys(rows, 0.05))  # A connection in service has met loss.
             time.sleep(9)
             drop_packets(rows, {port: float(r[1]) for port, r in rows.items() if r[1][0] != "q"})
+        if child.returncode:
+            raise subprocess.CalledProcessError(child.returncode, command)
         log.seek(0)
         found = collections.defaultdict(list)
         for kind, port, *words in map(str.split, log):
@@ -109,7 +111,8 @@ def weighted_silences(loss: str, found: Any, port: int) -> Iterator[tuple[float,
 
 def measured_rows(program: str, plan: str, seconds: int) -> Iterator[list[Any]]:
     lines = (DATA / f"plan_{plan}.txt").read_text().splitlines()
-    rows = dict(enumerate(map(str.split, lines), start=2000))
+    # The ports of the plan before are still in TIME_WAIT.
+    rows = dict(enumerate(map(str.split, lines), start=2000 + 100 * list(PLANS).index(plan)))
     found = run_plan(program, rows, seconds)
     for port, (beat, given, trip, control, style, _, *options) in rows.items():
         method = "forced" if given[0] == "q" else "counted"
