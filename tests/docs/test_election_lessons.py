@@ -124,7 +124,7 @@ def test_split_votes_and_spurious_elections_are_as_frequent_as_predicted() -> No
     assert [values["election_timeout_ms"] for values in best] == [(200, 350), (150, 300)]
     assert 2e4 < book.over_tcp.value / book.real < 1e5
     best = [run.realistic.best.values for run in (book, changed["actions=[]"])]
-    assert [values["election_timeout_ms"] for values in best] == [(1600, 1900), (800, 1100)]
+    assert [values["election_timeout_ms"] for values in best] == [(1600, 1900), (400, 700)]
 
 
 @pytest.mark.parametrize("delay", [1, 10])
