@@ -164,7 +164,7 @@ class _Classes:
         # A fault at a random place must have several chances to hit the leader.
         self._batch = 8 * protocol.nodes
         interval_ms = protocol.facts["heartbeat_interval_ms"] or sampler.longest_ms
-        self._phases_ms = interval_ms * math.ceil(sampler.longest_ms / interval_ms)
+        self._phases_ms = interval_ms * math.ceil(sampler.phases_ms / interval_ms - 1e-9)
         # A trial goes on after its fault for as long as that brings clearly more elections.
         self._after_ms = scale_ms + (protocol.facts["election_time_ms"] or 0)
         self.top = _NARROW_LIMITS.size - 2

@@ -18,7 +18,7 @@ from electionlab import _core
 from electionlab._util.labels import Label
 from electionlab._util.text import compact
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.experiments import engine_protocol, long_enough_ms, nodes_differ
+from electionlab.experiments import all_phases, engine_protocol, long_enough_ms, nodes_differ
 from electionlab.model.network import Link, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol, own_policy, with_named_policy
@@ -613,6 +613,13 @@ class Sampler:
         most = _MIN_STEPS if all(self.orders) else _MAX_STEPS
         self.steps: int = min(max(math.ceil(1.3 * messages), _MIN_STEPS), most)
         self.longest_ms: float = _MAX_SILENCE_FACTOR * lost_ms
+        interval_ms = protocol.facts["heartbeat_interval_ms"] or 0
+        _, intervals = all_phases(protocol, interval_ms, leader_lives=True)
+        #: Silences and faults are spread over this time, in which the periodic timers have had
+        #: every phase to each other. A quorum check may be harmless in most of them.
+        self.phases_ms: float = max(
+            self.longest_ms, 0 if protocol.facts["timers_drift"] else intervals * interval_ms
+        )
         self.step_ms: float = self.longest_ms / self.steps
         # An election counts if it comes within this many steps before or after the silences end.
         self.before: int = self.steps // 2
@@ -756,10 +763,10 @@ class Sampler:
                 for group in self.groups
             ],
         }
-        span_ms, weights, choices = self.longest_ms, [], []
+        span_ms, weights, choices = self.phases_ms, [], []
 
-        # The silences must fall evenly on all phases of the protocol's periodic timers. We do not
-        # know the periods, so the time is the sum of two uniform offsets, which favours no phase.
+        # The silences must fall evenly on all phases of the protocol's periodic timers. Some may
+        # be undeclared, so the time is the sum of two uniform offsets, which favours no phase.
         def run(part: int, runs: Array) -> Any:
             earliest = self.first_end_ms + part * span_ms / 4
             own = {

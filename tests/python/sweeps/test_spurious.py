@@ -95,6 +95,22 @@ def test_a_protocol_in_python_has_the_rate_of_the_formula() -> None:
     assert is_near(rate, by_formula(3, 150, 300, 0.1))
 
 
+@pytest.mark.slow
+def test_silences_fall_on_every_phase_of_a_quorum_check() -> None:
+    """Checks every 120 ms and heartbeats every 75 ms repeat only after 600 ms."""
+    timeout = el.delays.lognormal(100, 0.5, min_ms=120)
+    raft = el.Raft(
+        4, election_timeout_ms=timeout, heartbeat_interval_ms=75, pre_vote=True, check_quorum=True
+    )
+    network = el.Network(loss_probability=0.03, round_trip_ms=4, transport="tcp")
+    cluster = el.Cluster(raft, network=network, initial_leader=1, seed=1, record=False)
+    cluster.run(5e7)
+    counted = cluster.metrics["spurious_elections"] * MONTH_MS / cluster.now
+    for seed in range(4):
+        rate = spurious_elections(raft, network, relative_error=0.07, count_events=0, seed=seed)
+        assert rate.value == pytest.approx(counted, rel=0.25), seed
+
+
 class ElectsFirst(PythonRaft):
     """It ignores the initial leader, so any node may win. In some runs, nobody ever tries."""
 
