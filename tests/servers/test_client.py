@@ -1177,6 +1177,17 @@ def test_the_command_passes_the_token_signals_and_the_exit_code(
 
 
 @etcd_only
+@pytest.mark.parametrize("locale", [[], ["LANG=C"], ["LC_CTYPE=C"], ["LC_CTYPE=C.UTF-8"]], ids=str)
+def test_the_program_gets_the_environment_of_the_command(
+    server: Server, new: Contenders, locale: list[str]
+) -> None:
+    prefix, script = ["env", "-i", *locale], "unset ELECTIONLAB_TOKEN; env | sort"
+    alone = subprocess.check_output([*prefix, "sh", "-c", script], text=True)
+    with leading(server, new, script, prefix=prefix) as command:
+        assert (command.stdout.read(), command.wait()) == (alone, 0)
+
+
+@etcd_only
 @pytest.mark.parametrize("end", ["deleted", "killed", "frozen", "watchdog killed"])
 def test_no_process_of_the_program_outlives_the_leadership(
     server: Server, new: Contenders, end: str

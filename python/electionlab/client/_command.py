@@ -223,7 +223,7 @@ class _Supervisor:
         if leadership.lost:
             return LOST
         grace_s = leadership._grace_s
-        environment = {**os.environ, "ELECTIONLAB_TOKEN": str(leadership.token)}
+        environment = {**_given_environment(), "ELECTIONLAB_TOKEN": str(leadership.token)}
         try:
             job.start(program, environment, leadership._until_s + grace_s)
             code = self._supervise(job, leadership)
@@ -296,6 +296,21 @@ class _Supervisor:
             log.warning("a signal came before the job's end, so its work may be incomplete")
             return 128 + self._stop_signal
         return job.exit_code or 0
+
+
+def _given_environment() -> dict[str, str]:
+    """Returns the environment with the LC_CTYPE that the command was started with, or none.
+
+    In the C locale, Python sets that variable for itself (PEP 538), which would change how a job
+    such as grep reads its input. Only /proc still has the original.
+    """
+    environment = dict(os.environ)
+    with contextlib.suppress(OSError), open("/proc/self/environ", "rb") as file:
+        given = re.search("(?:^|\0)LC_CTYPE=([^\0]*)", os.fsdecode(file.read()))
+        environment.pop("LC_CTYPE", None)
+        if given:
+            environment["LC_CTYPE"] = given[1]
+    return environment
 
 
 def _forward(job: Job, number: int) -> None:
