@@ -167,7 +167,8 @@ class _Certificates:
     """Loads the PEM files again whenever they have changed."""
 
     def __init__(self, *files: File | None) -> None:
-        self._loaded: tuple[list[bytes], ssl.SSLContext] = [], _load_certificates(*files)
+        # The first connection always loads them again, because gevent may patch `ssl` until then.
+        self._loaded: tuple[list[bytes] | None, ssl.SSLContext] = None, _load_certificates(*files)
         # The process may change its working directory later.
         self._files = [None if file is None else Path(file).absolute() for file in files]
 

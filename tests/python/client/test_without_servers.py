@@ -120,6 +120,17 @@ def test_tls_is_never_dropped_in_silence() -> None:
         EtcdElection("a:1", "/jobs", ssl_context=context, ca_file="ca.pem")
 
 
+def test_the_first_connection_uses_an_ssl_module_that_was_patched_later(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    # Under gunicorn, the master creates the election, and gevent then patches each worker.
+    tls = EtcdElection("https://a:1", "/jobs")._settings.tls
+    patched = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    monkeypatch.setattr(ssl, "create_default_context", lambda cafile: patched)
+    assert tls is not None
+    assert tls() is patched
+
+
 @pytest.mark.parametrize(
     "arguments",
     [
