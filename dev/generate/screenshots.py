@@ -221,12 +221,9 @@ def go_to_telling_moment(widget: Any) -> None:
 
     A run that opens at its start goes to its last sentence, which is the end of a story or of the
     first election. In the full view, it goes to its first leader. Any other run stays where the
-    cell has left it. A playground also fills its histogram.
+    cell has left it.
     """
     widget.locator("[data-node][transform]").first.wait_for(state="attached")
-    if widget.locator(".el-run-many:not(.el-save)").count():
-        widget.locator(".el-run-many").click()
-        widget.locator(".el-histogram[aria-busy=false]").wait_for()
     if widget.locator(".el-scene .el-clock").all_inner_texts() == ["0 ms"]:
         for _ in range(20):  # a run in which nobody wins has no last sentence
             widget.locator(".el-skip").click()

@@ -7,7 +7,6 @@ the folder course/ come from the code of ``electionlab course``.
 
 from __future__ import annotations
 
-import functools
 import operator
 import posixpath
 import re
@@ -171,8 +170,7 @@ def show_run(app: Any, page: str, source: list[str]) -> None:
 
 
 def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
-    """Replaces the output of a notebook's debugger or playground with a live page."""
-    out = Path(app.outdir)
+    """Replaces the output of a notebook's debugger with a live page."""
     addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "runs/protocols.html#run=raft"}
     for number, name in enumerate(el.classroom.stories.STORIES, 1):
         addresses[f"el.classroom.stories.{name}().debug()"] = (
@@ -181,14 +179,9 @@ def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
     for cell in list(tree.findall(nodes.container)):
         if cell.get("nb_element") == "cell_code":
             last_line = cell[0].astext().strip().rpartition("\n")[2]
-            address, kind = addresses.get(last_line), "run"
-            if last_line.startswith("el.playground("):
-                address, kind = f"runs/{page.rpartition('/')[2]}.html", "run playground"
-                write = functools.partial(el.classroom.write_playground, out / address)
-                eval(last_line.replace("el.playground", "write", 1), {"el": el, "write": write})
-            if address:
+            if address := addresses.get(last_line):
                 source = f"../{address}"
-                frame = f'<iframe class="{kind}" src="{source}" title="A live run"></iframe>'
+                frame = f'<iframe class="run" src="{source}" title="A live run"></iframe>'
                 cell[1:] = [nodes.raw("", frame, format="html")]
 
 

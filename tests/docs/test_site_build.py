@@ -36,7 +36,6 @@ def test_the_menu_reaches_every_page(site: Path) -> None:
 def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
     pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
     assert 'src="../course/students/stories.html#only=3"' in pages["02_raft_step_by_step"]
-    assert 'src="../runs/03_timeouts_and_split_votes.html"' in pages["03_timeouts_and_split_votes"]
     assert [name for name, text in pages.items() if "this cell to see it live" in text] == []
 
 
