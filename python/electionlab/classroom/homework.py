@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
-import unicodedata
 import urllib.parse
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -13,7 +12,7 @@ from typing import Any
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import BUSY, Task, tasks
 from electionlab.classroom.playgrounds import playground_data, round_values, variants
-from electionlab.classroom.submissions import checked_seeds, name_words
+from electionlab.classroom.submissions import _ClassList, checked_seeds
 from electionlab.debugger.page import page_of, write_page
 from electionlab.protocols.catalog import WITH_WORKLOAD, Protocol, make_protocol
 
@@ -59,15 +58,9 @@ def write_homework(
     if not names or len(set(names)) < len(names):
         raise ValueError(f"task={names!r}: must be one task or more, with different names")
     students = {} if seeds is None else checked_seeds(seeds)
-    # A student may type a name without its accents.
-    spellings = [
-        *((" ".join(name_words(name)), seed) for name, seed in students.items()),
-        *students.items(),
-    ]
     data = {
         "tasks": [_playground_data(one) for one in chosen],
-        # JavaScript would round a large seed if it were a number.
-        "seeds": {_hash_name(name): str(seed) for name, seed in spellings} or None,
+        "seeds": _hashed_seeds(students) or None,
     }
     write_page(target, page_of("Homework", [], data={"homework": data}))
     return {
@@ -77,9 +70,21 @@ def write_homework(
     }
 
 
-def _hash_name(name: str) -> str:
-    """Does the same as ``seedOfStudent`` in web/homework.js."""
-    return hashlib.sha256(unicodedata.normalize("NFC", name).lower().strip().encode()).hexdigest()
+def _hashed_seeds(seeds: Mapping[str, int]) -> dict[str, str]:
+    """Returns the seeds by the hash of each spelling that `grade` takes for exactly one student.
+
+    ``seedOfStudent`` in web/homework.js looks them up.
+    """
+    known = _ClassList(seeds)
+    students = {f"name {name}": student for name, student in known._by_name.items()}
+    for letters, (student, *namesakes) in known._by_letters.items():
+        if not namesakes:
+            students[f"letters {letters}"] = student
+    # JavaScript would round a large seed if it were a number.
+    return {
+        hashlib.sha256(spelling.encode()).hexdigest(): str(seeds[student])
+        for spelling, student in students.items()
+    }
 
 
 def _protocol_of(task: Task) -> Protocol:
