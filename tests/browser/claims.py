@@ -186,6 +186,8 @@ CLAIMS: dict[str, Callable[..., Any]] = {
         lambda e: not e.cluster.pending and not e.leaders,
     r"^This must never happen: it breaks the rule “(.*)”\.":
         lambda e, rule: e.found("violation", invariant=rule.replace(" ", "_")),
+    r"^That was the last step by hand\. Play shows how the run goes on by itself\.":
+        lambda e: e.found("action"),
     # Raft
     r"^Node (\d) is the first to time out, so it asks for votes in term (\d+)\.":
         lambda e, n, t: e.campaigns(n, t) and not e.before.found("timer", ever=True),
@@ -321,6 +323,8 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
         for k in e.running),
     r"Node (\d) cannot reach a (?:majority|quorum)(?: \(only (\d) of \d voters\))?":
         lambda e, n, k: e.reach(n) < e.majority and k in (None, e.reach(n)),
+    r"Node (\d) cannot reach a (?:majority|quorum), so it can commit nothing":
+        lambda e, n: e.reach(n) < e.majority and e.cluster.protocol.about["majority"],
     r"Node (\d) cannot reach most of the other live nodes": lambda e, n: n in e.leaders and e.cuts,
     r"Node (\d) cannot reach the service": lambda e, n: are_apart(e, n, len(e.members) + 1)
         or e.nodes[len(e.members) + 1].role != "service",

@@ -243,6 +243,35 @@ def test_equal_timeouts_are_told_as_one_event_and_a_split_vote(reader: Reader) -
     assert any("vote is split" in line for line in reader.standings)
 
 
+@pytest.mark.parametrize(("nodes", "splits"), [(5, False), (2, True)])
+def test_rivals_and_refusals_are_told_only_if_the_vote_splits(
+    reader: Reader, nodes: int, splits: bool
+) -> None:
+    cluster = el.Cluster(el.Raft(nodes), seed=1, network=el.Network(one_way_delay_ms=10))
+    cluster.start_election(1)
+    cluster.run_for(5)
+    cluster.set_timer(2, "election", 1)
+    cluster.run_until_leader()
+    assert (cluster.node(cluster.leader).epoch > 1) == splits
+    reader.open(cluster)
+    told = " ".join(reader.captions())
+    assert ("times out too" in told, "says no" in told) == (splits, splits)
+
+
+@pytest.mark.parametrize("name", ["raft", "multi_paxos", "bully", "ring"])
+def test_only_a_leader_that_needs_a_majority_is_said_to_commit_nothing(
+    reader: Reader, name: str
+) -> None:
+    cluster = el.Cluster(el.protocols.make_protocol(name, 5), seed=7)
+    cluster.run_until_leader(agreed=True)
+    cluster.isolate(cluster.leader)
+    cluster.run(lambda c: len(c.acting_leaders) == 2)
+    reader.open(cluster)
+    reader.captions()
+    lines = [line for line in reader.standings if line.startswith("Two leaders")]
+    assert {"commit nothing" in line for line in lines} == {name in ("raft", "multi_paxos")}
+
+
 @pytest.mark.parametrize("fencing", ["none", "token"])
 def test_a_stale_write_is_reported_if_it_is_accepted(reader: Reader, fencing: Any) -> None:
     cluster = el.Cluster(el.Lease(3), seed=1, resource=el.Resource(fencing=fencing))

@@ -74,7 +74,7 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         play_until(page, "so it asks for votes")  # the animation starts without a click
         assert cluster.event_count == 0  # and it does not advance the cluster
         play_until(page, "node 5 leads term 1")
-        expect(page.locator(".el-main")).to_have_text("Crash the leader")
+        expect(page.get_by_role("button", name="Crash the leader")).to_be_visible()
         page.click(".el-play")
         shown = page.inner_text(".el-clock")
         page.click("[data-node='5']")
@@ -110,6 +110,49 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         page.click("text=Less")
         expect(page.locator(".el-clock")).to_have_text(shown)
         assert not watched.errors
+
+
+@pytest.mark.parametrize("hurry", ["pointer", "Enter", "n"])
+def test_hurrying_with_next_does_not_crash_the_winner(browser: Any, hurry: str) -> None:
+    cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+    with Watched(browser, paused_clock=True, viewport={"width": 1280, "height": 720}) as watched:
+        watched.show(Session(cluster), view="simple")
+        page = watched.page
+        caption(page)
+        box = page.locator(".el-main").bounding_box()
+        page.focus(".el-main")
+        for _ in range(10):
+            if hurry == "pointer":
+                page.mouse.click(box["x"] + box["width"] - 20, box["y"] + box["height"] / 2)
+            else:
+                page.keyboard.press(hurry)
+            page.wait_for_function("() => !window.unanswered")
+            page.clock.run_for(200)
+        assert cluster.event_count == 0
+        expect_caption(page, "Node 5 keeps leading.")
+        watched.screenshot("simple-hurried")
+
+
+@pytest.mark.parametrize(
+    ("view", "target"), [("simple", ".el-split"), ("full", "[data-node='1'] .el-halo")]
+)
+def test_a_held_key_does_not_press_the_fault_that_takes_the_focus(
+    browser: Any, view: Any, target: str
+) -> None:
+    cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+    cluster.run_until_leader(agreed=True)
+    events = cluster.event_count
+    with Watched(browser, paused_clock=True) as watched:
+        watched.show(Session(cluster), view=view)
+        page = watched.page
+        page.focus(target)
+        for _ in range(4):
+            page.keyboard.down("Enter")
+            page.wait_for_function("() => !window.unanswered")
+        page.keyboard.up("Enter")
+        assert cluster.event_count == events
+        page.keyboard.press("Enter")
+        wait_until(lambda: page.evaluate("1") and cluster.event_count > events, "it acts")
 
 
 def test_a_long_run_opens_at_its_current_time(browser: Any) -> None:
@@ -385,3 +428,17 @@ def test_the_key_lists_only_the_signs_of_the_protocol(
         page.click(".el-key-button")
         expect(page.locator(".el-key")).to_be_hidden()
         assert not watched.errors
+
+
+@pytest.mark.parametrize(
+    ("name", "word"),
+    [("raft", "term"), ("multi_paxos", "ballot"), ("zab", "epoch"), ("bully", None)],
+)
+def test_the_key_explains_the_number_in_a_node(browser: Any, name: str, word: str | None) -> None:
+    with Watched(browser, paused_clock=True, viewport={"width": 1280, "height": 720}) as watched:
+        watched.show(Session(el.Cluster(el.protocols.make_protocol(name, 3))), view="simple")
+        caption(watched.page)
+        watched.page.click(".el-key-button")
+        watched.screenshot(f"key-{name}")
+        explained = re.findall(r"called its (\w+)", watched.page.inner_text(".el-key"))
+        assert explained == ([word] if word else [])

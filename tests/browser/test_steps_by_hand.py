@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
 
 import electionlab as el
 from tests.browser.pages import Watched
@@ -49,6 +50,34 @@ def test_the_full_view_draws_and_plays_the_steps_in_order(browser: Any, tmp_path
         )
         assert len(lefts) == 3
         assert lefts[0] + 30 < lefts[1] < lefts[2] - 30
+
+
+@pytest.mark.parametrize("view", ["simple", "full"])
+def test_a_staged_scene_pauses_once_after_its_last_step(
+    browser: Any, tmp_path: Path, view: Any
+) -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.start_election(1)
+    cluster.deliver("RequestVote", 1, 2)
+    last = cluster.drop("RequestVote", 1, 3).step
+    cluster.run_until_leader()
+    cluster.trace.to_html(path := tmp_path / "run.html", view=view, opens_at=last - 2)
+    with Watched(browser, paused_clock=True, viewport={"width": 1280, "height": 720}) as watched:
+        page = watched.page
+        page.goto(path.as_uri())
+        expect_role(page, 1, "term 1")
+        if view == "full":
+            page.click(".el-play")
+        page.clock.run_for(15_000)
+        expect(page.locator(".el-play")).to_have_attribute("aria-label", "Play")
+        expect_text(page, ".el-caption, .el-status", "last step by hand")
+        expect(page.locator(".el-is-leader")).to_have_count(0)
+        watched.screenshot(f"last-step-{view}")
+        page.click(".el-play")
+        page.clock.run_for(8000 if view == "simple" else 500)
+        expect(page.locator(".el-is-leader")).to_have_count(1)
+        expect(page.locator(".el-play")).to_have_attribute("aria-label", "Pause")
+        assert not watched.errors
 
 
 def test_the_buttons_of_a_pending_message_need_no_scrolling(browser: Any, tmp_path: Path) -> None:

@@ -26,6 +26,7 @@ export class RunAnimation {
         this.bookmarks = bookmarks; // a teacher's sentences, each attached to an event
         this.freeFrom = freeFrom; // the page generates its own sentences after this event
         this.invitesCrash = true; // whether a sentence may ask the reader to crash the leader
+        this.lastStep = undefined; // playback pauses after this event; see `lastStepOf`
         this.states = [];
         this.rows = [];
         this.recorded = { states: [], rows: [] }; // with the engine's times
@@ -81,6 +82,7 @@ export class RunAnimation {
         }
         this.bookmarks = this.bookmarks.filter((mark) => mark.event <= event);
         this.freeFrom = Math.min(this.freeFrom, event);
+        if (this.lastStep > event) this.lastStep = undefined;
         this.complete = false;
     }
 

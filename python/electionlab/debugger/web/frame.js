@@ -1,6 +1,6 @@
 // The frame around a view, which handles the theme and the size of the text.
 
-import { clear, make } from "./elements.js";
+import { clear, make, presses } from "./elements.js";
 import { Page } from "./page.js";
 import { SimpleView } from "./simple.js";
 
@@ -25,6 +25,16 @@ export class Frame {
         this.watchTheme.observe(document.body, { attributeFilter: ["data-jp-theme-light"] });
         this.applyTheme();
         this.returnFocusAfterClicks();
+        this.ignoreHeldKeys();
+    }
+
+    // A held key presses a button only once, because the first press may put a fault in its place.
+    ignoreHeldKeys() {
+        this.root.addEventListener("keydown", (e) => {
+            if (!e.repeat || !presses(e) || !e.target.closest("button, [role=button]")) return;
+            e.preventDefault();
+            e.stopPropagation();
+        }, true);
     }
 
     // After a click on a button or in a menu, the space bar must pause, and not repeat that click.

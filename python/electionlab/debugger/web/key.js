@@ -1,5 +1,6 @@
 // The key to the signs of the picture. It lists only those that occur in the run.
 
+import { epochShown } from "./animation.js";
 import { clear, draw, make } from "./elements.js";
 import { sampleTimeouts } from "./lanes.js";
 import { NODE } from "./layout.js";
@@ -12,6 +13,14 @@ const MEANINGS = {
     entries: "Data to store", lead: "An announcement", beat: "A heartbeat: “I am alive.”",
     ack: "A routine reply",
 };
+
+// Explains a member's term, ballot or epoch, in the word that its protocol declares.
+function meaningOfEpoch({ epoch_word: word, quorum_kind: quorum }, { epoch_text: text }) {
+    const [, round, node] = /^(\d+)\.(.+)$/.exec(text) ?? [];
+    return [`Each new attempt to lead gets a higher number, called its ${word}.`,
+        quorum !== "none" && `A higher ${word} overrules a lower one.`,
+        round && `${text} means round ${round}, started by node ${node}.`].filter(Boolean).join(" ");
+}
 
 // Returns the key as an element.
 export function keyOf({ about, rows, states, reads, waits, lost }, hasTimeline = false) {
@@ -31,6 +40,13 @@ export function keyOf({ about, rows, states, reads, waits, lost }, hasTimeline =
     const counts = nodes.some((node) => node.votes);
 
     add(true, "A node that acts as leader", disc("leader"));
+    // A number that stands beside its node, such as a promised ballot, needs explaining too.
+    const epochOf = (node) => epochShown({ ...node, values: [] }, about);
+    const numbered = nodes.find((node) => node.role !== "service" && epochOf(node));
+    if (numbered) {
+        entries.push(make("dt", { text: epochOf(numbered) }),
+            make("dd", { text: meaningOfEpoch(about, numbered) }));
+    }
     add(has("candidate") && !counts, "A node that is in an election", disc("candidate el-plain"));
     add(counts, "One segment for each voter. The notch marks how many are needed.",
         disc("candidate", ...drawSeats(NODE.votes, { voters: 5, yes: 2, no: 0, needed: 3 })));

@@ -14,6 +14,7 @@ import { Ring } from "./ring.js";
 import { ICONS, SimpleView, iconButton } from "./simple.js";
 import { Diagram } from "./space_time.js";
 import { showStanding } from "./standing.js";
+import { AFTER_LAST_STEP, lastStepOf } from "./steps.js";
 
 // The panes lie side by side in a page of at least this size in em, and behind tabs otherwise.
 const ROOM_FOR_ALL_PANES = { width: 78, height: 40 };
@@ -203,6 +204,10 @@ export class Page {
                 if (now - stepped >= 1000 * STEP_SECONDS) {
                     stepped = now;
                     await this.seek(step.event);
+                    if (step.event === lastStepOf(this.state.timeline) && !this.about.by_hand) {
+                        this.pause();
+                        this.say(AFTER_LAST_STEP);
+                    }
                 }
             } else if (!this.busy) {
                 this.shown = target;

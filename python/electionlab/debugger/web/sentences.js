@@ -8,6 +8,7 @@ import { epochShown, majorityOf, sidesOf } from "./animation.js";
 import { configurationOf, isJoint, membershipOf, newestConfiguration, votersOf } from "./cells.js";
 import { bisect } from "./elements.js";
 import { isRoutine } from "./marks.js";
+import { AFTER_LAST_STEP } from "./steps.js";
 
 const COUNTS = ["none", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
 export const count = (n) => COUNTS[n] || String(n);
@@ -114,6 +115,13 @@ function raft(run) {
     // The entry that every new leader appends would only distract from the election.
     const ofClient = () => (run.lastAction === "command" ? undefined : null);
     const votersFor = (n) => run.voters(configurationOf(run.after.nodes[n]) ?? null);
+    const wins = run.animation.rows.filter((row) => row.note === "leads_term");
+    // Returns the one node that goes on to win a term, because its rivals and the refusals would
+    // only delay that news. A step by hand is always told, so it gets no winner.
+    const comingWinner = (term) => {
+        const [win, second] = wins.filter((row) => row.fields.term === term);
+        return second || run.rows.some((row) => row.action) ? undefined : win?.node;
+    };
     return {
         runs_for_election({ node }) {
             const { epoch: term, role } = run.after.nodes[node], name = run.name(node);
@@ -134,6 +142,7 @@ function raft(run) {
             }
             if (run.members.some((n) => run.before.nodes[n].role === "candidate" &&
                 run.before.nodes[n].epoch === term)) {
+                if ((comingWinner(term) ?? node) !== node) return null;
                 return run.mergeable(node, `times out too, so it also asks for votes in term ` +
                     `${term}.`, `time out too, so they also ask for votes in term ${term}.`);
             }
@@ -158,6 +167,7 @@ function raft(run) {
                 "had not voted yet, so it says yes.");
         },
         refuses_vote_already_voted({ node, fields }) {
+            if (comingWinner(run.after.nodes[node].epoch)) return null;
             const own = run.about.id(fields.voted_for) === node;
             return run.once(`no ${own}`, `Node ${run.name(node)} has voted for ` +
                 `${own ? "itself" : `node ${fields.voted_for}`}, so it says no to node ` +
@@ -411,7 +421,7 @@ function tellEvent(run, narrator) {
     return texts;
 }
 
-// Returns {at, until, text} for every sentence, in the order of time.
+// Returns {at, until, text, pauses} for every sentence, in the order of time.
 export function sentencesOf(animation) {
     const { about, rows, states, bookmarks, freeFrom } = animation, first = states[0].event;
     const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
@@ -448,6 +458,9 @@ export function sentencesOf(animation) {
         if (after.event <= freeFrom) continue;
         const action = run.rows.find((row) => row.kind === "action");
         texts.forEach((one, k) => say(after.now, one.text, { ...one, interrupts: action && !k }));
+        if (after.event === animation.lastStep && after !== end) {
+            say(after.now, AFTER_LAST_STEP, { pauses: true });
+        }
         if (action?.action === "crash" && before.nodes[action.node].role === "leader") {
             later((state) => whyWaiting(run, action.node, state));
         }
@@ -485,13 +498,13 @@ function merged(found, run) {
 
 // Ends each sentence at the next one, or earlier if it stops being true.
 function retired(sentences, { states }) {
-    return sentences.map(({ at, text, holds }, i) => {
+    return sentences.map(({ at, text, holds, pauses }, i) => {
         let until = sentences[i + 1]?.at ?? Infinity;
         const first = Math.max(bisect(states.length, (k) => states[k].now > at) - 1, 0);
         for (let k = first; holds && states[k]?.now < until; k++) {
             if (!holds(states[k])) until = states[k].now;
         }
-        return { at, until, text };
+        return { at, until, text, pauses };
     }).filter(({ at, until }, i) => until > at || i === 0);
 }
 
@@ -511,8 +524,8 @@ function scheduled(found, animation) {
         const after = states[bisect(states.length, (k) => states[k].now > at + instant)]?.now ??
             at + 10 * animation.flight;
         const until = Math.min(after, spoken[next]?.at ?? Infinity);
-        together.forEach(({ text, holds, isGiven }, k) => sentences.push({
-            at: at + ((until - at) * k) / together.length, holds,
+        together.forEach(({ text, holds, pauses, isGiven }, k) => sentences.push({
+            at: at + ((until - at) * k) / together.length, holds, pauses,
             text: unbroken(isGiven ? text : animation.about.byName(text)) }));
     }
     return sentences;

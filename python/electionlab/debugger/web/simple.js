@@ -1,4 +1,4 @@
-// The simple view, which opens first. It shows who leads, one sentence, one button and the ring.
+// The simple view, which opens first. It shows who leads, one sentence, Next and the ring.
 //
 // It plays a preview of the coming events without changing the run. Only a click on a node, or on
 // "More", advances the run to the moment on screen.
@@ -12,6 +12,7 @@ import { drawTimeouts } from "./lanes.js";
 import { crossPath, widthOf } from "./marks.js";
 import { STATUS, SimpleRing } from "./simple_ring.js";
 import { showStanding } from "./standing.js";
+import { lastStepOf } from "./steps.js";
 
 export const ICONS = {
     back: "M4 5h2.6v14H4zM20 5v14L8 12z", skip: "M4 5v14l12-7zM17.4 5H20v14h-2.6z",
@@ -91,6 +92,9 @@ export class SimpleView {
         this.caption = make("p", { class: "el-caption", "aria-live": "polite" });
         this.main = make("button",
             { type: "button", class: "el-main", onclick: () => this.next() });
+        // The crash has a button of its own, so that a reader who hurries with Next cannot hit it.
+        this.crash = make("button", { type: "button", class: "el-crash", hidden: true,
+            text: "Crash the leader", onclick: () => this.crashLeader() });
         this.hint = make("p", { class: "el-hint", text: LOADING });
         this.ring = new SimpleRing(this);
         this.playButton = iconButton("play", "Play", () => this.togglePlay());
@@ -119,7 +123,7 @@ export class SimpleView {
                 text("A+", "Enlarge for a projector", () => this.frame.enlarge(), "el-enlarge"),
                 text("More", "Open the full debugger", () => this.more(), "el-more")),
             make("section", { class: "el-words" }, this.title, this.standing, this.caption,
-                this.main, this.hint),
+                make("div", { class: "el-buttons" }, this.main, this.crash), this.hint),
             this.ring.svg, this.key.root,
             make("footer", { class: "el-foot" },
                 iconButton("back", "Previous sentence (←)", () => this.sentence(-1)),
@@ -185,6 +189,7 @@ export class SimpleView {
             new RunAnimation(this.about, marks, this.story && holds ? Infinity : freeFrom);
         // In homework, a crash may use up the only fault that the task allows.
         this.animation.invitesCrash = !this.source.isHomework;
+        if (!this.source.changed) this.animation.lastStep = lastStepOf(reply.timeline);
         // A run that is in progress opens at its current event. Of a long run, only the last 150
         // events before it are loaded.
         const now = this.story || this.source.readOnly ? 0 : reply.snapshot.event;
@@ -283,9 +288,10 @@ export class SimpleView {
         const { animation } = this, before = this.sentenceNow();
         this.seconds = Math.min(this.seconds + passed, animation.length, this.stopAt);
         if (!animation.complete && this.seconds > animation.length - 8) this.load();
-        if (this.sentenceNow() !== before) this.spoken = this.seconds;
+        const begun = this.sentenceNow() !== before && animation.sentences[this.sentenceNow()];
+        if (begun) this.spoken = this.seconds;
         const over = animation.complete && this.seconds >= animation.length;
-        if (over || this.seconds >= this.stopAt ||
+        if (over || begun?.pauses || this.seconds >= this.stopAt ||
             this.seconds - this.spoken > MAX_IDLE_SECONDS) this.play(false);
         else this.render();
     }
@@ -310,6 +316,7 @@ export class SimpleView {
         if (to === now && way > 0) this.seconds = animation.length;
         else this.seconds = starts(to);
         if (way > 0 && to === now && !animation.complete) this.load();
+        if (to > now && animation.sentences[to].pauses) return this.play(false);
         if (way < 0 || (this.playing && this.stopAt === Infinity) ||
             this.quiet) return this.render();
         this.play(true);
@@ -318,27 +325,41 @@ export class SimpleView {
         return undefined;
     }
 
-    // --- the one button --------------------------------------------------------------------------
+    // --- the buttons below the sentence ----------------------------------------------------------
 
-    // Returns the main button's current [label, action].
+    get isLastSentence() {
+        return this.sentenceNow() >= this.animation.sentences.length - 1;
+    }
+
+    // The leader that the view offers to crash, if there is one. A story is told to its end first.
+    get crashable() {
+        if (this.side || !this.suggests("crash") || this.source.isHomework) return undefined;
+        if (this.isLastSentence ? this.chapters.length > 1 : this.story) return undefined;
+        const { nodes } = this.animation.stateAt(this.t);
+        return Object.keys(nodes).map(Number).find((n) => nodes[n].role === "leader");
+    }
+
+    // Returns the main button's current [label, action]. It has no action if only a crash is left.
     nextStep() {
-        const { animation } = this, last = this.sentenceNow() >= animation.sentences.length - 1;
-        const leader = animation.stateAt(this.t), following = this.chapters[this.chapter + 1];
+        const { animation, isLastSentence: last } = this;
+        const following = this.chapters[this.chapter + 1];
         if (this.side) return ["Split the network", () => this.split()];
         if (last && following) return [`Next: ${following.title}`,
             () => this.open(this.chapter + 1)];
         if (last && this.chapter > 0) return ["Start again", () => this.open(0)];
-        const leads = Object.keys(leader.nodes).find((n) => leader.nodes[n].role === "leader");
-        const offersCrash = this.suggests("crash") && !this.source.isHomework;
-        if (offersCrash && leads && (!this.story || last)) return ["Crash the leader",
-            () => this.toggleCrash(Number(leads))];
+        if (last && this.crashable) return ["Next"];
         if (last && animation.complete) return ["Start again",
             () => { this.seconds = 0; this.play(true); }];
         return ["Next", () => this.sentence(1)];
     }
 
     next() {
-        this.enqueue(() => { this.nextStep()[1](); });
+        this.enqueue(() => { this.nextStep()[1]?.(); });
+    }
+
+    crashLeader() {
+        this.enqueue(() => this.crashable &&
+            this.apply({ node: this.about.label(this.crashable), action: "crash" }));
     }
 
     // --- injecting faults ------------------------------------------------------------------------
@@ -411,7 +432,8 @@ export class SimpleView {
     async apply(action) {
         if (this.source.readOnly) return;
         const { animation, t, ms } = this, { event } = animation.stateAt(t);
-        const before = { event, t, bookmarks: animation.bookmarks, freeFrom: animation.freeFrom };
+        const { bookmarks, freeFrom, lastStep } = animation;
+        const before = { event, t, told: { bookmarks, freeFrom, lastStep } };
         const replaces = this.source.ownActions?.some(([after]) => after >= event);
         const done = await this.change({ do: "act", event, at_ms: ms, actions: [action] }, before);
         if (!done) return;
@@ -428,13 +450,13 @@ export class SimpleView {
     }
 
     // Sends a request that changes the run, and reloads the animation from that event on.
-    async change(request, { event, t, bookmarks, freeFrom }) {
+    async change(request, { event, t, told }) {
         const { animation } = this, reply = await this.source.ask(request);
         if (reply.error) this.say(reply.error);
         else {
             this.title.textContent = this.chapters[this.chapter].title;
             animation.cutAfter(event);
-            if (request.do === "undo") Object.assign(animation, { bookmarks, freeFrom });
+            if (request.do === "undo") Object.assign(animation, told);
             await this.load(event);
             // The engine rounds the time of an action to nanoseconds.
             this.t = request.do === "act"
@@ -473,14 +495,21 @@ export class SimpleView {
         if (this.caption.textContent !== sentence) this.caption.textContent = sentence;
     }
 
+    renderButtons() {
+        const { main, crash, crashable } = this, [words, action] = this.nextStep();
+        if (main.textContent !== words) main.textContent = words;
+        main.setAttribute("aria-disabled", !action);
+        main.classList.toggle("el-ready", Boolean(this.side) || this.isLastSentence);
+        if (!crashable && crash === document.activeElement) main.focus({ preventScroll: true });
+        crash.hidden = !crashable;
+    }
+
     render() {
         if (!this.ready || this.acting || this.closed) return;
         const { animation, seconds, t, ms } = this;
         this.renderWords();
-        const [words] = this.nextStep(), { clientWidth: wide, clientHeight: high } = this.line;
-        if (this.main.textContent !== words) this.main.textContent = words;
-        this.main.classList.toggle("el-ready",
-            Boolean(this.side) || this.sentenceNow() >= animation.sentences.length - 1);
+        this.renderButtons();
+        const { clientWidth: wide, clientHeight: high } = this.line;
         this.ring.draw(t, seconds);
         this.cells.render(animation.stateAt(t));
         // The timeline hides the future, and leaves room for the run to continue.

@@ -18,7 +18,11 @@ function verdictOn({ nodes, diagnosis = {} }, about, isSimple) {
         return [{ decided: "el-led", disputed: "el-harm" }[state] ?? "el-vacant", summary, why];
     }
     const leaders = Object.keys(nodes).filter((n) => nodes[n].role === "leader");
-    if (leaders.length > 1) return ["el-harm", `${count(leaders.length)} leaders`, summary, why];
+    if (leaders.length > 1) {
+        // Without a quorum, as in Bully, both leaders really act.
+        const so = cause === "leader_cut_off" && about.quorum ? ", so it can commit nothing" : "";
+        return ["el-harm", `${count(leaders.length)} leaders`, summary, why && why + so];
+    }
     return leaders.length ? ["el-led", `node ${about.name(leaders[0])} leads`, why]
         : ["el-vacant", "nobody leads", why];
 }

@@ -12,6 +12,17 @@ function orderMatters(actions) {
         action === "deliver" || (actsTwice && SKIPS_TIME.includes(action)));
 }
 
+export const AFTER_LAST_STEP =
+    "That was the last step by hand. Play shows how the run goes on by itself.";
+
+// The event that ends the part of a run that was staged by hand, or undefined if there is none.
+// Other actions at the time of the last step, such as a crash, belong to that part.
+export function lastStepOf({ marks }) {
+    const steps = [...SKIPS_TIME, "drop", "start_election"];
+    const [, time] = marks.findLast(([, , , , action]) => steps.includes(action)) ?? [];
+    return marks.findLast(([, ms, , , action]) => action && ms === time)?.[0];
+}
+
 export class Steps {
     // `actions` are {event, ms, node, action} in order. A step gets `room` milliseconds.
     constructor(actions = [], room = 0) {
