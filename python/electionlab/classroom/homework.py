@@ -12,7 +12,7 @@ from typing import Any
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import BUSY, Task, tasks
 from electionlab.classroom.playgrounds import playground_data, round_values, variants
-from electionlab.classroom.submissions import _ClassList, checked_seeds
+from electionlab.classroom.submissions import ClassList, checked_seeds
 from electionlab.debugger.page import page_of, write_page
 from electionlab.protocols.catalog import WITH_WORKLOAD, Protocol, make_protocol
 
@@ -75,7 +75,7 @@ def _hashed_seeds(seeds: Mapping[str, int]) -> dict[str, str]:
 
     ``seedOfStudent`` in web/homework.js looks them up.
     """
-    known = _ClassList(seeds)
+    known = ClassList(seeds)
     students = {f"name {name}": student for name, student in known._by_name.items()}
     for letters, (student, *namesakes) in known._by_letters.items():
         if not namesakes:

@@ -105,7 +105,7 @@ def grade(
     """
     if isinstance(task, str):
         task = tasks[task]
-    wanted = None if seeds is None else _ClassList(checked_seeds(seeds))
+    wanted = None if seeds is None else ClassList(checked_seeds(seeds))
     several = [paths] if isinstance(paths, (str, os.PathLike)) else list(paths)
     files, left_out = _find_submissions(several)
     found = [_grade_file(file, task, wanted) for file in files]
@@ -224,7 +224,7 @@ def _files_below(folder: Path, left_out: list[str]) -> Iterator[str]:
             yield Path(base, name).relative_to(folder).as_posix()
 
 
-def _grade_file(file: _SubmittedFile, task: Task, students: _ClassList | None) -> _GradedFile:
+def _grade_file(file: _SubmittedFile, task: Task, students: ClassList | None) -> _GradedFile:
     owners = [] if students is None else students.named_in(file.names)
     student = owners[0] if len(owners) == 1 else None
     who = file.who if student is None else shown(student)
@@ -356,7 +356,7 @@ def name_words(name: str) -> list[str]:
     return re.findall(r"[^\W_]+", "".join(c for c in letters if not unicodedata.combining(c)))
 
 
-class _ClassList:
+class ClassList:
     """The seed of each student. It finds the students whose name is in a file's path."""
 
     def __init__(self, seeds: Mapping[str, int]) -> None:

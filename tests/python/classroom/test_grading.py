@@ -735,7 +735,8 @@ def test_the_homework_page_does_not_list_the_class(tmp_path: Path) -> None:
     assert links == {"Jörg & Co": "week%203.html#task=fenced&name=J%C3%B6rg+%26+Co&seed=5"}
     block = page.read_text(encoding="utf-8").split('data-block="homework">')[1].split("<")[0]
     seeds = json.loads(gzip.decompress(base64.b64decode(block)))["seeds"]
-    assert seeds == {hashlib.sha256(n.encode()).hexdigest(): "5" for n in ("jörg & co", "jorg co")}
+    spellings = ("name jörg & co", "letters jorgco", "letters cojorg")
+    assert seeds == {hashlib.sha256(n.encode()).hexdigest(): "5" for n in spellings}
 
 
 def test_a_homework_page_with_invalid_arguments_is_not_written(tmp_path: Path) -> None:
