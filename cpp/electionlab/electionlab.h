@@ -98,6 +98,14 @@ struct Metrics : RunMetrics {
     std::int64_t messages = 0;  ///< the number of messages sent
 };
 
+/// How to wait for a leader, as in `run_until_leader({.agreed = true})`.
+struct Wait {
+    /// The longest wait. By default, it follows from the protocol's time scale.
+    std::optional<Duration> within{};
+    /// Whether the live members must also follow the leader.
+    bool agreed = false;
+};
+
 /// A simulated cluster, which starts at time 0. A copy continues independently of its original.
 class Cluster {
  public:
@@ -110,13 +118,12 @@ class Cluster {
     std::optional<Event> step();
     void run_for(Duration span);
     /// Runs until a node acts as leader, which may be true already. Returns that node, or `no_node`
-    /// if the time is up. By default, the limit follows from the protocol's time scale.
-    NodeId run_until_leader(std::optional<Duration> within = {});
-    /// Like `run_until_leader`, but every live member must also follow the leader.
-    NodeId run_until_agreed(std::optional<Duration> within = {});
+    /// if the time is up.
+    NodeId run_until_leader(const Wait& wait = {});
     /// Like `run_until_leader`, but waits for the next election. Use it after a partition, because
-    /// the old leader may still act as leader.
-    NodeId run_until_new_leader(std::optional<Duration> within = {});
+    /// the old leader may still act as leader. Only the members that the new leader reaches must
+    /// agree.
+    NodeId run_until_new_leader(const Wait& wait = {});
     /// Runs until all faults have been noticed, those that end have ended, and the leaders no
     /// longer change. Returns false if the time is up before that.
     bool run_until_settled(std::optional<Duration> within = {});

@@ -23,7 +23,7 @@ Dict run(const el::ProtocolChoice& protocol, el::NodeId initial_leader = el::no_
                                    .write_delay = {ms(1), ms(2)},
                                    .initial_leader = initial_leader,
                                    .actions = {el::at(ms(900), el::pause(3, ms(50)))}});
-    List leaders{cluster.leader(), cluster.run_until_agreed()};
+    List leaders{cluster.leader(), cluster.run_until_leader({.agreed = true})};
     el::Cluster copy = cluster;
     copy.act(el::crash("leader"));
     cluster.act(el::isolate("leader"));

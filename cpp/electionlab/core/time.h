@@ -16,6 +16,7 @@ struct Duration {
     friend constexpr Duration operator+(Duration a, Duration b) { return {a.ns + b.ns}; }
     friend constexpr Duration operator-(Duration a, Duration b) { return {a.ns - b.ns}; }
     friend constexpr Duration operator*(Duration a, std::int64_t k) { return {a.ns * k}; }
+    friend constexpr Duration operator/(Duration a, std::int64_t k) { return {a.ns / k}; }
     constexpr Duration& operator+=(Duration other) {
         ns += other.ns;
         return *this;

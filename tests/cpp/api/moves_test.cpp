@@ -104,12 +104,24 @@ struct FiveNodesOf : el::ProtocolChoice {
 
 }  // namespace
 
+TEST_CASE("moves: a wait for a new leader can wait for agreement, and has a limit", "[moves]") {
+    el::Cluster cluster(el::Raft(5), {.seed = 7, .initial_leader = 5});
+    cluster.act(el::crash("leader"));
+    CHECK(cluster.run_until_new_leader({.within = el::ms(20) / 2}) == no_node);
+    CHECK(cluster.now().to_ms() == 10);
+    el::Cluster patient = cluster;
+    const NodeId leader = cluster.run_until_new_leader();
+    CHECK(cluster.explain().state == State::disputed);
+    CHECK(patient.run_until_new_leader({.agreed = true}) == leader);
+    CHECK(patient.explain().state == State::agreed);
+}
+
 TEST_CASE("moves: an election, a crash, a partition and a pause end as the table says", "[moves]") {
     for (const Row& row : table()) {
         CAPTURE(row.name, row.scale);
         const bool leads = row.crash != "value";
         el::Cluster cluster(ProtocolOfRow(row), row.config());
-        CHECK((cluster.run_until_agreed() != no_node) == leads);
+        CHECK((cluster.run_until_leader({.agreed = true}) != no_node) == leads);
         CHECK(cluster.explain().state == (leads ? State::agreed : State::decided));
         cluster.run_for(el::Instant{} + row.fault_time() - cluster.now());
 
