@@ -22,16 +22,13 @@ About ChangRoberts::about() {
 }
 
 View ChangRoberts::view(const State& s, const Context& ctx) {
-    const Role role = s.memory.leader == no_node    ? Role::candidate
-                      : s.memory.leader == ctx.self ? Role::leader
-                                                    : Role::follower;
-    return {role, s.memory.leader, 0};
+    return ring_view(ctx.self, s.memory.leader, s.memory.part == RingPart::active);
 }
 
 void ChangRoberts::on_start(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
     if (ctx.initial_leader != no_node) {
-        s.memory.takes_part = true;
+        s.memory.part = RingPart::passive;
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
         effects.note("[starts_with_id] starts an election by sending its id");
@@ -55,11 +52,11 @@ void ChangRoberts::on(State& s, const Context& ctx, const Election& m, Effects& 
     if (m.id > ctx.self) {
         effects.note("[forwards_greater_id] forwards id {id:node}, which is greater than its own",
                      m.id);
-        s.memory.takes_part = true;
+        s.memory.part = RingPart::passive;
         effects.send(s.memory.successor, m);
-    } else if (m.id < ctx.self && !s.memory.takes_part) {
-        effects.note("[replaces_id] joins the election and sends its own id instead of {id:node}",
-                     m.id);
+    } else if (m.id < ctx.self && s.memory.part == RingPart::asleep) {
+        effects.note(
+            "[replaces_id] joins the election and sends its own id instead of id {id:node}", m.id);
         send_own_id(s, ctx, effects);
     } else if (m.id < ctx.self) {
         effects.note("[discards_smaller_id] discards id {id:node}, which is smaller than its own",
@@ -86,18 +83,20 @@ void ChangRoberts::on(State& s, const Context& ctx, const Elected& m, Effects& e
 }
 
 void ChangRoberts::send_own_id(State& s, const Context& ctx, Effects& effects) {
-    s.memory.takes_part = true;
+    s.memory.part = RingPart::active;
     // In a ring of one node, that node wins immediately.
     if (s.memory.successor == ctx.self) {
-        s.memory.leader = ctx.self;
-        return;
+        return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self});
 }
 
 void ChangRoberts::win(State& s, const Context& ctx, Effects& effects) {
+    s.memory.part = RingPart::won;
     s.memory.leader = ctx.self;
-    effects.send(s.memory.successor, Elected{ctx.self});
+    if (s.memory.successor != ctx.self) {
+        effects.send(s.memory.successor, Elected{ctx.self});
+    }
 }
 
 EL_PROTOCOL(chang_roberts, ChangRoberts)

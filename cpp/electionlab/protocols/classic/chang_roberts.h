@@ -55,11 +55,11 @@ struct ChangRoberts {
     };
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
-        /// Whether the node has joined the election, by sending its own id or by forwarding a
-        /// greater id.
-        bool takes_part = false;
+        /// A node becomes active by sending its own id, and passive by forwarding a greater id. The
+        /// textbook calls both a participant.
+        RingPart part = RingPart::asleep;
         NodeId leader = no_node;
-        EL_FIELDS(Memory, successor, takes_part, leader)
+        EL_FIELDS(Memory, successor, part, leader)
     };
     using State = electionlab::State<ChangRoberts>;
     using Context = electionlab::Context<Options>;

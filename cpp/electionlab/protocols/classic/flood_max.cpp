@@ -214,7 +214,7 @@ std::vector<Property<FloodMax>> FloodMax::properties() {
 }
 
 View FloodMax::view(const State& s, const Context& ctx) {
-    return ring_view(ctx.self, s.memory.leader);
+    return ring_view(ctx.self, s.memory.leader, s.memory.greatest == ctx.self);
 }
 
 void FloodMax::on_start(State& s, const Context& ctx, Effects& effects) {

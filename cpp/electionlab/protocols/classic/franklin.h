@@ -85,7 +85,7 @@ struct Franklin {
                            Effects& effects);
 
     static View view(const State& s, const Context& ctx) {
-        return ring_view(ctx.self, s.memory.leader);
+        return ring_view(ctx.self, s.memory.leader, s.memory.part == RingPart::active);
     }
     static About about();
     static Facts facts(const Options& options, NodeId) {

@@ -19,10 +19,9 @@ About LeLann::about() {
 }
 
 View LeLann::view(const State& s, const Context& ctx) {
-    const Role role = s.memory.leader == no_node    ? Role::candidate
-                      : s.memory.leader == ctx.self ? Role::leader
-                                                    : Role::follower;
-    return {role, s.memory.leader, 0};
+    const auto is_greater = [&](NodeId id) { return id > ctx.self; };
+    return ring_view(ctx.self, s.memory.leader,
+                     s.memory.began && std::ranges::none_of(s.memory.collected, is_greater));
 }
 
 void LeLann::on_start(State& s, const Context& ctx, Effects& effects) {

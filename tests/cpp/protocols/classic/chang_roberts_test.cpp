@@ -177,7 +177,6 @@ TEST_CASE("chang_roberts: if the greatest id is lost, nobody leads until its own
     CHECK(s.in_flight().empty());
     CHECK(s.metrics().leaderships == 0);
     for (NodeId node = 1; node < 4; ++node) {
-        CHECK(s.role(node) == Role::candidate);
         CHECK(s.leader_of(node) == no_node);
     }
     if (!crashes) {
@@ -194,14 +193,16 @@ TEST_CASE(
     ChangRobertsNode node(3, 5, {{.order = {1, 3, 2, 5, 4}}, {1}});
     node.start();
     CHECK(node.sent<Election>().empty());
-    CHECK(node.view() == View{Role::candidate, no_node, 0});
+    CHECK(node.view() == View{Role::follower, no_node, 0});
     node.receive(1, Election{1});
+    CHECK(node.view() == View{Role::candidate, no_node, 0});
     REQUIRE(node.sent<Election>().size() == 1);
     CHECK(node.sent<Election>()[0] == std::pair{NodeId{2}, Election{3}});
     node.receive(1, Election{2});
     CHECK(node.sent<Election>().empty());
     node.receive(1, Election{5});
     CHECK(node.sent<Election>()[0] == std::pair{NodeId{2}, Election{5}});
+    CHECK(node.view() == View{Role::follower, no_node, 0});
     node.receive(1, Elected{5});
     CHECK(node.sent<Elected>()[0] == std::pair{NodeId{2}, Elected{5}});
     CHECK(node.view() == View{Role::follower, 5, 0});

@@ -193,7 +193,7 @@ TEST_CASE("hirschberg_sinclair: with an initial leader, the nodes send nothing",
     s.crash(1);
     s.restart(1);
     s.for_ms(100);
-    CHECK(s.role(1) == Role::candidate);  // its neighbours refuse its probes
+    CHECK(s->view(1) == View{Role::follower, no_node, 0});  // its neighbours refuse its probes
     CHECK(s.in_flight().empty());
     CHECK(s.leader() == 2);
 }

@@ -134,7 +134,7 @@ TEST_CASE("le_lann: a lost id leaves the nodes behind it undecided, but misleads
         int undecided = 0;
         for (NodeId node = 1; node <= n; ++node) {
             REQUIRE((s.leader_of(node) == no_node || s.leader_of(node) == n));
-            undecided += s.role(node) == Role::candidate ? 1 : 0;
+            undecided += s.leader_of(node) == no_node ? 1 : 0;
         }
         REQUIRE(undecided > 0);
         REQUIRE(s.metrics().leaderships <= 1);
@@ -146,15 +146,16 @@ TEST_CASE("le_lann: a node that is woken by an id sends its own id before it for
     LeLannNode node(2, 3, {{.order = {3, 1, 2}}, {1}});
     node.start();
     CHECK(node.sent<LeLann::Election>().empty());
-    CHECK(node.view() == View{Role::candidate, no_node, 0});
+    CHECK(node.view() == View{Role::follower, no_node, 0});
     node.receive(1, LeLann::Election{1});
+    CHECK(node.view() == View{Role::candidate, no_node, 0});
     const auto sent = node.sent<LeLann::Election>();
     REQUIRE(sent.size() == 2);
     CHECK(sent[0] == std::pair{NodeId{3}, LeLann::Election{2}});
     CHECK(sent[1] == std::pair{NodeId{3}, LeLann::Election{1}});
     node.receive(1, LeLann::Election{3});
     CHECK(node.sent<LeLann::Election>().size() == 1);
-    CHECK(node.view() == View{Role::candidate, no_node, 0});
+    CHECK(node.view() == View{Role::follower, no_node, 0});
     node.receive(1, LeLann::Election{2});
     CHECK(node.sent<LeLann::Election>().empty());
     CHECK(node.view() == View{Role::follower, 3, 0});
