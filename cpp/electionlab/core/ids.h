@@ -15,5 +15,7 @@ inline constexpr NodeId no_node = 0;
 /// A protocol's logical clock, such as Raft's term or Paxos' ballot. It is 0 if the protocol has
 /// none.
 using Epoch = std::int64_t;
+/// The epoch that stands for a ballot of Paxos is `round * ballots_per_round + node`.
+inline constexpr Epoch ballots_per_round = 1000;
 
 }  // namespace electionlab

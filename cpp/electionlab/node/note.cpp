@@ -36,10 +36,15 @@ std::string Note::sentence(const NodeLabels& labels) const {
         if (*at != '{' || *++at == '{') {
             out += *at;
         } else {
-            const char* const type = detail::end_of_name(at);
-            out += detail::is_log_value(type) ? LogValue(*value).label(labels)
-                   : *type == ':'             ? labels.text(static_cast<NodeId>(*value))
-                                              : std::to_string(*value);
+            const std::string_view suffix = detail::suffix_at(detail::end_of_name(at));
+            if (suffix == ":node") {
+                out += labels.text(static_cast<NodeId>(*value));
+            } else if (suffix == ":ballot") {
+                out += std::to_string(*value / ballots_per_round) + "." +
+                       labels.text(static_cast<NodeId>(*value % ballots_per_round));
+            } else {
+                out += suffix.empty() ? std::to_string(*value) : LogValue(*value).label(labels);
+            }
             ++value;
             at += std::string_view(at).find('}');
         }
@@ -53,9 +58,10 @@ EL_SMALL void Note::add_to(Value::Dict& row) const {
     for (const char* at = format; *at != '\0'; ++at) {
         if (*at == '{' && *++at != '{') {
             const std::string_view name = name_at(at);
-            fields[count] = {name, at[name.size()] == ':', values[count]};
-            if (detail::is_log_value(at + name.size())) {
-                fields[count] = {name, false, LogValue(values[count]).to_value()};
+            const std::string_view suffix = detail::suffix_at(at + name.size());
+            fields[count] = {name, suffix == ":node", values[count]};
+            if (suffix == ":log_value") {
+                fields[count].value = LogValue(values[count]).to_value();
             } else if (fields[count].is_node) {
                 fields[count].value = static_cast<NodeId>(values[count]);
             }

@@ -9,9 +9,9 @@
 // therefore changes no hash and breaks no program.
 //
 // Each field of a note holds an integer. The suffix `:node` after a field's name marks the integer
-// as a node id, and the suffix `:log_value` marks it as the word of a `LogValue`. A note starts
-// with its own id in brackets. If that id is missing, the note gets the id `free_text`. Write `{{`
-// for a literal opening brace.
+// as a node id, `:log_value` as the word of a `LogValue`, and `:ballot` as the epoch of a ballot. A
+// note starts with its own id in brackets. If that id is missing, the note gets the id `free_text`.
+// Write `{{` for a literal opening brace.
 #pragma once
 
 #include <concepts>
@@ -43,9 +43,10 @@ constexpr const char* end_of_name(const char* name) {
     return end;
 }
 
-// Returns whether the field whose name ends at `end` holds the word of a `LogValue`.
-constexpr bool is_log_value(const char* end) {
-    return std::string_view(end).starts_with(":log_value}");
+// Returns the suffix, such as ":node", of the field whose name ends at `end`. It may be empty.
+constexpr std::string_view suffix_at(const char* end) {
+    const std::string_view rest(end);
+    return rest.substr(0, rest.find('}'));
 }
 
 // Validates the format string `at` of a trace note at compile time. The string must be well formed
@@ -65,13 +66,16 @@ constexpr void check_note(const char* at, std::size_t arguments, unsigned node_i
         }
         const char* const end = end_of_name(at);
         const std::string_view name(at, static_cast<std::size_t>(end - at));
-        const bool is_node = std::string_view(end).starts_with(":node}");
-        if (name.empty() || name == previous || (*end != '}' && !is_node && !is_log_value(end))) {
+        const std::string_view suffix = suffix_at(end);
+        if (name.empty() || name == previous || end[suffix.size()] != '}' ||
+            !(suffix.empty() || suffix == ":node" || suffix == ":log_value" ||
+              suffix == ":ballot")) {
             invalid_note(
-                "write each field as {name}, {name:node} or {name:log_value}, with a name of its "
+                "write each field as {name}, {name:node}, {name:log_value} or {name:ballot}, with "
+                "a name of its "
                 "own");
         }
-        if (is_node && (node_ids >> fields & 1) == 0) {
+        if (suffix == ":node" && (node_ids >> fields & 1) == 0) {
             invalid_note("the argument for {name:node} must be a NodeId");
         }
         previous = name;

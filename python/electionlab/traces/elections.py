@@ -14,7 +14,6 @@ from collections.abc import Callable, Collection, Iterator
 from typing import TYPE_CHECKING, Any
 
 from electionlab import _core
-from electionlab._util.ballot import Ballot
 from electionlab._util.labels import Label
 from electionlab.traces import timeline, votes
 
@@ -233,11 +232,8 @@ def _epochs(run: _Run, cast: list[votes.Vote]) -> list[Election]:
                     tally.refusers.add(row.node)
     for row in run.notes:
         if row.note == "accepts_proposal":
-            ballot = Ballot(row.fields["round"], row.node)
-            proposal = run.cause(row.step).fields.get("proposal")
-            if proposal and (asked := votes.ballot_in(trace, proposal)).round == ballot.round:
-                ballot = asked
-            election = election_of(votes.epoch_of(trace, ballot), row.time_ms)
+            election = election_of(row.fields["ballot"], row.time_ms)
+            ballot = trace._own_epoch(row.fields["ballot"])
             # An acceptance counts whether or not anybody hears of it.
             tally = election.tally(ballot.node, "acceptance", row.step)
             tally.voters.setdefault(row.node, row.step)

@@ -29,10 +29,10 @@ struct Ballot {
     [[nodiscard]] constexpr bool used() const { return round > 0; }
     /// Encodes the ballot as one integer, so that a higher ballot gets a higher integer. For
     /// example, round 3 of node 2 becomes 3002.
-    [[nodiscard]] constexpr Epoch epoch() const { return round * 1000 + node; }
+    [[nodiscard]] constexpr Epoch epoch() const { return round * ballots_per_round + node; }
 };
 
 /// The largest cluster for which `Ballot::epoch` gives every ballot a different number.
-inline constexpr NodeId max_ballot_nodes = 999;
+inline constexpr NodeId max_ballot_nodes = ballots_per_round - 1;
 
 }  // namespace electionlab

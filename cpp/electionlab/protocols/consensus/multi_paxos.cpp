@@ -58,7 +58,7 @@ About MultiPaxos::about() {
             .majority = true,
             .max_nodes = max_ballot_nodes,
             .epoch_word = "ballot",
-            .ballot_base = Ballot{.round = 1}.epoch(),
+            .ballot_base = ballots_per_round,
             .workload = true,
             .family = "paxos",
             .summary =
@@ -185,7 +185,8 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     m.leader = ctx.self;
     m.acceptors.clear();
     effects.cancel_timer(Timer::leader);
-    effects.note("[leads_ballot] leads in round {round}", s.disk.promised.round);
+    effects.note("[leads_ballot] leads in ballot {round}.{proposer:node}", s.disk.promised.round,
+                 s.disk.promised.node);
     const std::vector<Accepted> found = std::exchange(m.reported, {});
     for (const Accepted& slot : found) {
         propose(s, ctx, count(m.acceptors) + 1, slot.ballot.used() ? slot.value : Value{}, effects);
@@ -313,8 +314,9 @@ void MultiPaxos::follow(State& s, const Context& ctx, NodeId leader, Ballot ball
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                     Effects& effects) {
     if (m.ballot < s.disk.promised) {
-        effects.note("[rejects_stale_ballot] rejects a leader from the stale round {round}",
-                     m.ballot.round);
+        effects.note(
+            "[rejects_stale_ballot] rejects a leader with the stale ballot {round}.{proposer:node}",
+            m.ballot.round, m.ballot.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
     follow(s, ctx, from, m.ballot, effects);

@@ -82,7 +82,7 @@ About Paxos::about() {
         .max_nodes = max_ballot_nodes,
         .epoch_word = "ballot",
         .candidate_word = "proposer",
-        .ballot_base = Ballot{.round = 1}.epoch(),
+        .ballot_base = ballots_per_round,
         .family = "paxos",
         .summary =
             "A node that wants to decide needs a majority twice: for a promise, and for a value."};
@@ -247,6 +247,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effe
     }
     if (m.ballot > s.disk.promised) {
         s.disk.promised = m.ballot;
+        effects.note("[promises_ballot] promises ballot {round}.{proposer:node}", m.ballot.round,
+                     m.ballot.node);
         if (!ctx.options.mutations.has(PaxosMutation::promise_not_persisted)) {
             // The promise must be on the disk before the answer is sent.
             effects.persist();
@@ -284,8 +286,8 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
         s.disk.history.push_back(proposal);
         // The acceptance must be on the disk before any learner hears of it.
         effects.persist();
-        effects.note("[accepts_proposal] accepts {value:log_value} in round {round}",
-                     proposal.value.word(), proposal.ballot.round);
+        effects.note("[accepts_proposal] accepts {value:log_value} in ballot {ballot:ballot}",
+                     proposal.value.word(), proposal.ballot.epoch());
     }
     if (ctx.options.learning == Learning::broadcast) {
         effects.broadcast(Accepted{proposal});
@@ -350,10 +352,6 @@ void Paxos::learn(State& s, const Proposal& chosen, Effects& effects) {
 
 // --- view, invariants and properties -------------------------------------------------------------
 
-// Returns the node's role, leader and epoch. By default, each node proposes its own id, so the
-// chosen value is the leader's id. The epoch is the higher of two ballots: the promised ballot and
-// the ballot of the chosen value. A node makes no more promises after it learns the chosen value,
-// so its epoch then stays fixed.
 std::optional<Decision> Paxos::decision(const State& s) {
     const Proposal& chosen = s.disk.chosen;
     if (!chosen.made()) {
@@ -370,6 +368,10 @@ EL_SMALL ElectionState Paxos::election_state(const State& s, const Options& opti
     return state;
 }
 
+// Returns the node's role, leader and epoch. By default, each node proposes its own id, so the
+// chosen value is the leader's id. The epoch is the higher of two ballots: the promised ballot and
+// the ballot of the chosen value. A node makes no more promises after it learns the chosen value,
+// so its epoch then stays fixed.
 View Paxos::view(const State& s, const Context& ctx) {
     const Disk& disk = s.disk;
     if (disk.chosen.made()) {
