@@ -409,7 +409,7 @@ def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
 
 
 def _message_selector(
-    message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
+    message: MessageLike, sender: NodeLike | None, receiver: NodeLike | None, copy: int | None
 ) -> dict[str, Any]:
     """Returns the fields that tell an action which message in flight it applies to."""
     if isinstance(message, str):
@@ -436,8 +436,8 @@ def _message_selector(
 @explained
 def deliver(
     message: MessageLike,
-    sender: NodesLike | None = None,
-    receiver: NodesLike | None = None,
+    sender: NodeLike | None = None,
+    receiver: NodeLike | None = None,
     *,
     copy: int | None = None,
 ) -> Action:
@@ -447,9 +447,9 @@ def deliver(
 
     Args:
         message: An entry of ``Cluster.pending``, a message number (which duplicates share) or a
-            message kind. If several messages match, the one that is due first is delivered.
-        sender: If ``message`` is a kind, match only messages from these nodes.
-        receiver: If ``message`` is a kind, match only messages to these nodes.
+            message kind. If several messages match, the one that was sent first is delivered.
+        sender: If ``message`` is a kind, match only messages from this node.
+        receiver: If ``message`` is a kind, match only messages to this node.
         copy: If ``message`` is a number, selects one of its duplicates; see ``PendingEvent.copy``.
 
     Example:
@@ -468,8 +468,8 @@ def deliver(
 @explained
 def drop(
     message: MessageLike,
-    sender: NodesLike | None = None,
-    receiver: NodesLike | None = None,
+    sender: NodeLike | None = None,
+    receiver: NodeLike | None = None,
     *,
     copy: int | None = None,
 ) -> Action:
@@ -489,8 +489,8 @@ def drop(
 @explained
 def duplicate(
     message: MessageLike,
-    sender: NodesLike | None = None,
-    receiver: NodesLike | None = None,
+    sender: NodeLike | None = None,
+    receiver: NodeLike | None = None,
     *,
     copy: int | None = None,
 ) -> Action:
@@ -502,8 +502,8 @@ def duplicate(
 def delay(
     message: MessageLike,
     by_ms: float,
-    sender: NodesLike | None = None,
-    receiver: NodesLike | None = None,
+    sender: NodeLike | None = None,
+    receiver: NodeLike | None = None,
     *,
     copy: int | None = None,
 ) -> Action:

@@ -362,9 +362,16 @@ void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets tar
         return;
     }
     const auto read = [&](const Value& end, const char* name) {
-        return action.has_message() && end.is_null()
-                   ? std::vector<NodeId>{}
-                   : read_nodes(end, scope, in.name(name), targets);
+        if (action.has_message() && end.is_null()) {
+            return std::vector<NodeId>{};
+        }
+        const std::vector<NodeId> nodes = read_nodes(end, scope, in.name(name), targets);
+        if (action.has_message() && nodes.size() != 1) {
+            invalid(
+                in.name(name), show(end),
+                "must be one node, because the action takes one message; repeat it for each node");
+        }
+        return nodes;
     };
     action.groups = {read(sender, "sender"), read(receiver, "receiver")};
 }
@@ -388,6 +395,10 @@ EL_SMALL void require_meaning(ActionKind kind, const ActionScope& scope) {
     }
     if (!about.fails_over) {
         why += ", because it elects only once";
+        if (!resigns && std::ranges::count(description_of(scope).options, "initiators",
+                                           &OptionInfo::name) > 0) {
+            why += "; to choose who starts that election, give the protocol initiators=[...]";
+        }
     } else if (facts.resign_command.empty()) {
         why += resigns ? "; crash the leader instead" : "; use fire to let a timer expire";
         why += ", or declare it if you wrote the protocol";
@@ -495,7 +506,12 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
         case ActionKind::at_random:
             action.plan = read_plan(in.take("plan"), scope);
             break;
-        default:
+        case ActionKind::resume:
+        case ActionKind::cut:
+        case ActionKind::heal:
+        case ActionKind::deliver:
+        case ActionKind::drop:
+        case ActionKind::duplicate:
             break;
     }
 }
@@ -724,7 +740,14 @@ Value Action::to_value() const {
             add("plan", std::move(out));
             break;
         }
-        default:
+        case ActionKind::resume:
+        case ActionKind::cut:
+        case ActionKind::heal:
+        case ActionKind::deliver:
+        case ActionKind::drop:
+        case ActionKind::duplicate:
+        case ActionKind::start_election:
+        case ActionKind::resign:
             break;
     }
     return dict;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "electionlab/core/distribution.h"
+#include "electionlab/core/enums.h"
 #include "electionlab/core/ids.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
@@ -42,7 +43,7 @@ enum class ActionKind : std::uint8_t {
     /// time.
     slow,
     set_disk,  ///< sets how long each durable write of a node takes
-    /// Delivers a message in flight now. If several messages match, the one that is due first is
+    /// Delivers a message in flight now. If several messages match, the one that was sent first is
     /// delivered.
     deliver,
     drop,         ///< drops a message in flight
@@ -67,7 +68,7 @@ enum class ActionKind : std::uint8_t {
 };
 
 /// The number of action kinds.
-inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::resign) + 1;
+inline constexpr std::size_t action_kinds = detail::count_values<ActionKind>();
 
 /// The properties that a kind of action can have.
 enum class ActionProperty : std::uint8_t {
@@ -220,7 +221,7 @@ struct Action {
     bool both_ways = false;
     /// The number of the message to deliver, drop, duplicate or delay. If the number is 0, the
     /// action selects the message by its kind (`message_kind`), its sender (groups[0]) and its
-    /// receiver (groups[1]). Among the matching messages, it takes the one that is due first.
+    /// receiver (groups[1]). Among the matching messages, it takes the one that was sent first.
     std::int64_t message = 0;
     std::optional<std::uint8_t> copy{};  ///< selects one copy of a duplicated message
     std::string message_kind{};          ///< the kind of message to select, or to send

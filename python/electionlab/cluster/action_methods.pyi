@@ -87,18 +87,18 @@ class ActionMethods:
             >>> _ = cluster.cut(3, [1, 2]), cluster.run_for(1000)
             >>> cluster.acting_leaders  # nobody hears node 3
             [2, 3]"""
-    def delay(self, message: MessageLike, by_ms: float, sender: NodesLike | None=None, receiver: NodesLike | None=None, *, copy: int | None=None) -> Event:
+    def delay(self, message: MessageLike, by_ms: float, sender: NodeLike | None=None, receiver: NodeLike | None=None, *, copy: int | None=None) -> Event:
         """Delays a message in flight by ``by_ms``. See `deliver` for the other arguments."""
-    def deliver(self, message: MessageLike, sender: NodesLike | None=None, receiver: NodesLike | None=None, *, copy: int | None=None) -> Event:
+    def deliver(self, message: MessageLike, sender: NodeLike | None=None, receiver: NodeLike | None=None, *, copy: int | None=None) -> Event:
         """Delivers an in-flight message now.
 
         If ``message`` is a timer from ``Cluster.pending``, that timer fires instead.
 
         Args:
             message: An entry of ``Cluster.pending``, a message number (which duplicates share) or a
-                message kind. If several messages match, the one that is due first is delivered.
-            sender: If ``message`` is a kind, match only messages from these nodes.
-            receiver: If ``message`` is a kind, match only messages to these nodes.
+                message kind. If several messages match, the one that was sent first is delivered.
+            sender: If ``message`` is a kind, match only messages from this node.
+            receiver: If ``message`` is a kind, match only messages to this node.
             copy: If ``message`` is a number, selects one of its duplicates; see ``PendingEvent.copy``.
 
         Example:
@@ -108,7 +108,7 @@ class ActionMethods:
             >>> _ = cluster.deliver("RequestVote", sender=1, receiver=2)
             >>> cluster.node(2).voted_for, cluster.node(3).voted_for
             (1, None)"""
-    def drop(self, message: MessageLike, sender: NodesLike | None=None, receiver: NodesLike | None=None, *, copy: int | None=None) -> Event:
+    def drop(self, message: MessageLike, sender: NodeLike | None=None, receiver: NodeLike | None=None, *, copy: int | None=None) -> Event:
         """Drops a message in flight. Takes the same arguments as `deliver`.
 
         Example:
@@ -118,7 +118,7 @@ class ActionMethods:
             >>> _ = cluster.drop("RequestVote", sender=1, receiver=3)
             >>> [event.receiver for event in cluster.pending if event.kind == "message"]
             [2]"""
-    def duplicate(self, message: MessageLike, sender: NodesLike | None=None, receiver: NodesLike | None=None, *, copy: int | None=None) -> Event:
+    def duplicate(self, message: MessageLike, sender: NodeLike | None=None, receiver: NodeLike | None=None, *, copy: int | None=None) -> Event:
         """Duplicates a message in flight. Takes the same arguments as `deliver`."""
     def fire(self, node: NodeLike | PendingEvent, timer: str='', *, about: NodeLike | None=None) -> Event:
         """Makes a running timer expire now: ``fire(3, "election")``.

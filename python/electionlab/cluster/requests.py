@@ -42,6 +42,11 @@ def request(
     protocol = cluster.protocol
     built_in = isinstance(protocol, Protocol)
     known = _command_names(protocol.about) if isinstance(protocol, Protocol) else protocol.commands
+    if name == "Propose" and isinstance(protocol, Protocol) and "values" in protocol.options:
+        raise ValueError(
+            f"{method}: {type(protocol).__name__} chooses a single value, so give each node its "
+            "value first, as in values={1: 'x'}, and then let it propose with start_election(1)"
+        )
     if name not in known:
         able = [cls.__name__ for cls in PROTOCOLS.values() if name in _command_names(cls.about)]
         raise ValueError(

@@ -17,7 +17,150 @@ Story running(const char* protocol = "raft") {
     return s;
 }
 
+// Returns the arguments of some actions of one kind: one action for each message, timer or command.
+std::vector<Dict> arguments_of(ActionKind kind, const Story& s) {
+    const Description& protocol = s->description();
+    const Dict any_crash{{"action", "crash"}, {"node", "random"}};
+    std::vector<Dict> all;
+    using enum ActionKind;
+    switch (kind) {
+        case crash:
+        case pause:
+        case start_election:
+            return {{{"node", 1}}};
+        case restart:
+            return {{{"node", 3}}, {{"node", 3}, {"lose_disk", true}}};
+        case resume:
+            return {{{"node", 2}}};
+        case start:
+            return {{{"node", 3}}};
+        case resign:
+            return {{{"node", "leader"}}};
+        case partition:
+            return {{{"groups", groups({{1, 2}, {3, 4, 5}})}}};
+        case cut:
+        case heal:
+            return {{{"sender", 1}, {"receiver", nodes({2, 4})}}};
+        case set_link:
+            return {{{"link", Dict{{"fifo", true}}}}};
+        case set_clock:
+            return {{{"node", 1}, {"offset_ms", -30}, {"drift_ppm", 500}}};
+        case slow:
+            return {{{"node", 1}, {"processing_ms", 7}}};
+        case set_disk:
+            return {{{"node", 1}, {"write_delay_ms", 7}}};
+        case tick:
+            return {{{"node", 1}, {"for_ms", 400}}};
+        case reseed:
+            return {{{"seed", 1}}};
+        case at:
+            return {{{"at_ms", s.now_ms() + 5}, {"do", any_crash}}};
+        case when:
+            return {{{"condition", Dict{{"role", "leader"}}}, {"do", any_crash}}};
+        case at_random:
+            return {
+                {{"plan", Dict{{"do", any_crash}, {"interval_ms", 100}, {"repair_after_ms", 50}}}}};
+        case deliver:
+        case drop:
+        case duplicate:
+        case delay:
+            for (const KindInfo& message : protocol.messages) {
+                all.push_back({{"message", message.name}});
+                if (kind == delay) {
+                    all.back().emplace_back("by_ms", 40);
+                }
+            }
+            break;
+        case send:
+            for (const KindInfo& message : protocol.messages) {
+                all.push_back({{"message", message.name}, {"sender", 1}, {"receiver", 4}});
+            }
+            break;
+        case command:
+            for (const KindInfo& request : protocol.commands) {
+                Dict fields;
+                for (const FieldInfo& field : request.fields) {
+                    if (field.type == FieldType::log_value || field.is_node()) {
+                        fields.emplace_back(field.name, 4);
+                    }
+                }
+                all.push_back({{"node", "leader"}, {"command", request.name}, {"fields", fields}});
+            }
+            break;
+        case fire:
+        case set_timer:
+            for (std::size_t timer = 0; timer < protocol.timers.size(); ++timer) {
+                all.push_back({{"node", 1}, {"timer", protocol.timers[timer]}});
+                if (protocol.per_peer[timer]) {
+                    all.back().emplace_back("about", 4);
+                }
+                if (kind == set_timer) {
+                    all.back().emplace_back("after_ms", 1);
+                }
+            }
+            break;
+        case set_state:
+            for (const FieldInfo& field : protocol.memory) {
+                all.push_back({{"node", 1},
+                               {"fields", Dict{{field.name, s.field(4, "memory." + field.name)}}}});
+            }
+            break;
+        case set_options:
+            for (const OptionInfo& option : protocol.options) {
+                all.push_back(
+                    {{"node", 1}, {"options", Dict{{option.name, option.default_value}}}});
+            }
+            break;
+    }
+    return all;
+}
+
 }  // namespace
+
+// This test is mainly for the sanitizers, because the sizes and types of messages, timers and
+// states differ from protocol to protocol.
+TEST_CASE("action: every kind of action runs in every protocol that has a use for it", "[sim]") {
+    for (const CatalogEntry& entry : catalog()) {
+        // No node has started at first. Then the first election is in progress, and then it is
+        // over.
+        std::vector<Story> moments;
+        moments.emplace_back(entry.describe().about.name, 5);
+        for (const double within_ms : {1, 5000}) {
+            Story& s = moments.emplace_back(entry.describe().about.name, 5);
+            s.until_agreement(within_ms);
+            s.pause(2);
+            s.crash(3);
+            while (s.in_flight().empty() && s->step()) {
+            }
+        }
+        for (std::size_t i = 0; i < action_kinds; ++i) {
+            const auto kind = static_cast<ActionKind>(i);
+            CAPTURE(entry.describe().about.name, enum_name(kind));
+            int applied = 0;
+            std::string refusals;
+            for (const Story& moment : moments) {
+                for (Dict action : arguments_of(kind, moment)) {
+                    action.emplace_back("action", enum_name(kind));
+                    CAPTURE(Value(action).to_json());
+                    Story s = moment.fork();
+                    try {
+                        s.act(action);
+                        ++applied;
+                        s.for_ms(60);  // This throws if a forged state cannot be handled.
+                    } catch (const InvalidArgument& refusal) {
+                        refusals.append(refusal.what()).append("\n");
+                    }
+                }
+            }
+            CAPTURE(refusals);
+            // Not every protocol runs a timer, or has a way to start an election or to resign.
+            const bool is_optional = kind == ActionKind::fire ||
+                                     kind == ActionKind::start_election ||
+                                     kind == ActionKind::resign;
+            CHECK((applied > 0 || refusals.empty() || is_optional));
+        }
+    }
+}
 
 TEST_CASE("action: an invalid action is rejected by name and changes nothing", "[sim][errors]") {
     Story s = running();

@@ -353,7 +353,7 @@ TEST_CASE("network: on a link that becomes FIFO, new messages stay behind those 
     }
 }
 
-TEST_CASE("network: duplicates share a message number, and an action applies to the earliest one",
+TEST_CASE("network: duplicates share a message number, and an action applies to the original",
           "[sim][network][fault]") {
     Story s = chatter(2, network(5));
     s.until(1.5);
@@ -372,14 +372,14 @@ TEST_CASE("network: duplicates share a message number, and an action applies to 
     };
     REQUIRE(dues() == std::vector<double>{9, 13});
     s.act(Dict{{"action", "delay"}, {"message", number}, {"by_ms", 10}});
-    CHECK(dues() == std::vector<double>{13, 19});
+    CHECK(dues() == std::vector<double>{9, 23});
     SECTION("drop") {
         s.act_on_message("drop", number);
-        CHECK(dues() == std::vector<double>{19});
+        CHECK(dues() == std::vector<double>{9});
     }
     SECTION("deliver") {
         s.act_on_message("deliver", number);
-        CHECK(dues() == std::vector<double>{19});
+        CHECK(dues() == std::vector<double>{9});
     }
 }
 

@@ -446,7 +446,7 @@ ACTIONS = [
     el.actions.delay(4, 2.5),
     el.actions.fire(1, "election"),
     el.actions.fire(1, "suspect", about=2),
-    el.actions.deliver("RequestVote", 1, [2, 3]),
+    el.actions.deliver("RequestVote", 1, 2),
     el.actions.drop("RequestVote", receiver="leader"),
     el.actions.delay("RequestVoteReply", 5, 1),
     el.actions.duplicate(4, copy=1),

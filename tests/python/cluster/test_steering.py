@@ -294,3 +294,45 @@ def test_a_wait_for_a_condition_gives_up_when_the_other_waits_do(make: Any, wait
 def test_no_two_messages_or_timers_share_a_name_even_with_a_resource(make: Any) -> None:
     for names in ([kind["name"] for kind in make.about["messages"]], make.about["timers"]):
         assert len(set(names)) == len(names)
+
+
+@pytest.mark.parametrize("step", ["deliver", "drop", "duplicate"])
+def test_a_step_by_hand_takes_the_message_that_was_sent_first(step: str) -> None:
+    for seed in range(20):
+        cluster = el.Cluster(el.Raft(3), seed=seed)
+        cluster.start_election(1)
+        cluster.fire(1, "election")
+        getattr(cluster, step)("RequestVote", 1, 2)
+        left = sorted(e.fields["term"] for e in cluster.pending if e.receiver == 2)
+        assert left == ([1, 1, 2] if step == "duplicate" else [2]), seed
+
+
+@pytest.mark.parametrize("ends", [(1, [2, 3]), ([1, 2], 3), (1, [])])
+@pytest.mark.parametrize("step", ["deliver", "drop", "duplicate"])
+def test_a_step_by_hand_refuses_a_list_of_nodes(step: str, ends: Any) -> None:
+    cluster = asking()
+    before = cluster.event_count
+    with pytest.raises(ValueError, match=r"(sender|receiver)=\[.*\]: must be one node"):
+        getattr(cluster, step)("RequestVote", *ends)
+    assert cluster.event_count == before
+
+
+def test_an_acceptor_says_which_ballot_it_promises_and_accepts() -> None:
+    cluster = el.Cluster(el.Paxos(["a", "b", "c"], proposers=["c"], values={"c": "z"}), seed=1)
+    cluster.start_election("c")
+    assert "promises ballot 1.c" in str(cluster.deliver("Prepare", "c", "b"))
+    cluster.deliver("Promise", "b", "c")
+    assert "accepts 'z' in ballot 1.c" in str(cluster.deliver("Accept", "c", "b"))
+
+
+@pytest.mark.parametrize(
+    ("protocol", "guess", "hint"),
+    [
+        (el.Bully(3), lambda c: c.run_until_agreed(), r"run_until_leader\(agreed=True\)"),
+        (el.Paxos(3), lambda c: c.propose("x", node=1), "values="),
+        (el.ChangRoberts(3), lambda c: c.start_election(1), "initiators="),
+    ],
+)
+def test_a_wrong_guess_names_the_right_call(protocol: Any, guess: Any, hint: str) -> None:
+    with pytest.raises((AttributeError, ValueError), match=hint):
+        guess(el.Cluster(protocol, seed=1))

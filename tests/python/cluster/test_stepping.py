@@ -55,7 +55,7 @@ DONE: dict[str, Callable[[el.Cluster], Any]] = {
     "deliver_all": lambda c: c.deliver_all(),
     "deliver": lambda c: c.deliver("Heartbeat", "leader", "follower"),
     "drop": lambda c: c.drop("Heartbeat"),
-    "delay": lambda c: c.delay("Heartbeat", 40, receiver=[2, 3]),
+    "delay": lambda c: c.delay("Heartbeat", 40, receiver=2),
     "duplicate": lambda c: c.duplicate("Heartbeat", "leader"),
     "send": lambda c: c.send("RequestVote", 2, [1, 3], term=7),
     "tick": lambda c: c.tick("leader", 170),

@@ -30,7 +30,8 @@ def test_a_vote_is_given_once_a_term_whatever_the_order() -> None:
     cluster.deliver("RequestVote", 2, 3)
     cluster.deliver("RequestVote", 1, 3)
     assert cluster.node(3)["voted_for"] == 2
-    cluster.drop("RequestVote", 1, [4, 5])
+    cluster.drop("RequestVote", 1, 4)
+    cluster.drop("RequestVote", 1, 5)
     cluster.deliver_all()
     assert cluster.leader == 2
     cluster.send("RequestVote", 1, 3, term=1, last_log={"term": 9, "index": 9})
