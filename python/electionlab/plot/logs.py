@@ -20,7 +20,7 @@ from electionlab._util.labels import Label
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import LogEntry, Node
 from electionlab.plot import sizes, style
-from electionlab.plot.lanes import Lanes, points_of
+from electionlab.plot.lanes import Lanes
 from electionlab.plot.sizes import Size
 from electionlab.plot.titles import capitalized, name_nodes
 from electionlab.protocols.catalog import Protocol, epoch_word
@@ -31,16 +31,12 @@ Log = Sequence[LogEntry]
 #: the first omitted index.
 Columns = dict[int, tuple[float, float]]
 
-# The height of a log entry's cell, in points, for each of the three cell sizes. Small cells show
-# only the entry's term.
-_LARGE_CELL, _MEDIUM_CELL, _SMALL_CELL = 31.0, 24.0, 11.0
+# The height of a log entry's cell, in points, in a plot of its own and beside a space-time diagram.
+_LARGE_CELL, _MEDIUM_CELL = 31.0, 24.0
 # The width, in points, of the panel that shows the final logs beside a space-time diagram.
 _PANEL_WIDTH = 190.0
 # The room, in points, for a text such as "3 known committed" after a row.
 _COUNT_WIDTH = 105.0
-# The limits for drawing every change of the logs in a space-time diagram. If the diagram covers
-# more than 400 events, or a log has more than 200 entries, only the final logs are drawn.
-_MAX_EVENTS, _MAX_ENTRIES = 400, 200
 _NOT_A_MEMBER = "not a member"
 _SNAPSHOT_COLOUR, _WHITE, _NOTE_COLOUR = "#B8B8B8", "#FFFFFF", "#555555"
 
@@ -263,8 +259,6 @@ def _choose_columns(
     last = len(rows)
 
     def width_of(entry: LogEntry) -> float:
-        if height == _SMALL_CELL:
-            return 6.0 + 5 * len(term(entry.term))
         letters = max(len(_entry_label(entry)), len(term(entry.term)), len(str(entry.index)))
         return height * (0.17 * letters + (0.4 if _is_configuration(entry) else 0.3))
 
@@ -286,11 +280,7 @@ def _choose_columns(
         if appearances[i - 1] != appearances[i]
         for k in (1, 0)
     )
-    first = (
-        []
-        if height == _SMALL_CELL
-        else [*itertools.islice(_conflicting_indexes(logs), 1), *changes]
-    )
+    first = [*itertools.islice(_conflicting_indexes(logs), 1), *changes]
     chosen = {last} - {0}
     for index in itertools.chain(first, range(last, 0, -1)):
         if _total_width(lay_out(chosen | {index})) > available:
@@ -311,7 +301,7 @@ def _draw_row(
     """Draws one log as a row of cells, starting at the origin of the transform ``place``."""
     common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
     text: dict[str, Any] = {"ha": "center", "va": "center_baseline", "in_layout": False, **common}
-    small, gap = height == _SMALL_CELL, height / 20
+    gap = height / 20
     shown = [(i, log[abs(i) - 1], *at) for i, at in columns.items() if abs(i) <= len(log)]
     if not log:
         style.write(ax, 2, 0, "empty", color=style.GREY, va="center", style="italic", **common)
@@ -342,11 +332,10 @@ def _draw_row(
             **common,
         )
         ax.add_artist(cell)
-        y, size = (0.0, 7.0) if small else (0.2 * height, 0.26 * height)
+        y, size = 0.2 * height, 0.26 * height
         look: dict[str, Any] = {"color": ink, "fontsize": size, **text}
         style.write(ax, middle, y, term(entry.term), **look)
-        if not small:
-            style.write(ax, middle, -0.8 * y, _entry_label(entry), weight="bold", **look)
+        style.write(ax, middle, -0.8 * y, _entry_label(entry), weight="bold", **look)
 
 
 def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
@@ -374,8 +363,7 @@ def _counts(log: Log) -> Iterator[str]:
 def draw_logs(ax: Axes, lanes: Lanes) -> bool:
     """Adds the nodes' logs to a space-time diagram, and returns whether there are any.
 
-    Each node's final log is drawn to the right of its lane, and the axes shrink to make room. A
-    small copy of the log is drawn under the lane wherever the log changes.
+    Each node's final log is drawn to the right of its lane, and the axes shrink to make room.
     """
     protocol, points = lanes.trace._about.get("object"), 72 / ax.figure.dpi
     if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM_CELL * len(
@@ -384,10 +372,9 @@ def draw_logs(ax: Axes, lanes: Lanes) -> bool:
         return False
     if not Cluster(protocol, seed=0, record=False).logs:
         return False
-    members, changes = _replay_log_changes(lanes)
+    members = _final_members(lanes)
     logs = {node: state.log or [] for node, state in enumerate(members, 1) if node in lanes}
-    every = [*logs.values(), *(log for _, _, log in changes)]
-    if not any(every):
+    if not any(logs.values()):
         return False
     box = ax.get_position()
     panel = min(_PANEL_WIDTH, 0.4 * ax.bbox.width * points)
@@ -407,8 +394,6 @@ def draw_logs(ax: Axes, lanes: Lanes) -> bool:
             style.write(
                 ax, 1, -_MEDIUM_CELL / 2 - 10, note, transform=place, color=_NOTE_COLOUR, fontsize=7
             )
-    if any(at_ms > lanes.start_ms for _, at_ms, _ in changes):
-        _draw_changes(ax, lanes, changes)
     return True
 
 
@@ -422,51 +407,8 @@ def _transform_near(ax: Axes, at_ms: float, lane: float, right: float, up: float
     return points + ScaledTranslation(at_ms, lane, ax.transData)  # type: ignore[arg-type]
 
 
-def _replay_log_changes(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
-    """Replays the run to find out how the nodes' logs change in the visible time range.
-
-    Returns two lists. The first holds the members' states at the end of the range. The second holds
-    a (node id, time, log) tuple for each change of a log.
-    """
+def _final_members(lanes: Lanes) -> list[Node]:
+    """Replays the run, and returns the members' states at the end of the visible time range."""
     cluster, c = lanes.trace.replay(), lanes.trace._columns
-    times = c["time_ns"] / 1e6
-    first, last = (
-        int(c["step"][times <= t].max(initial=0)) for t in (lanes.start_ms, lanes.end_ms)
-    )
-    cluster.seek(last)
-    labels = lanes.trace.labels
-    members = [cluster.node(label) for label in labels[: lanes.trace.nodes]]
-    if last - first > _MAX_EVENTS or any(len(n.log or []) > _MAX_ENTRIES for n in members):
-        return members, []
-    known: dict[int, Log] = {n: [] for n in range(1, len(members) + 1) if n in lanes}
-    moments = {(first, node): lanes.start_ms for node in known}
-    rows = (c["step"] > first) & (c["step"] <= last) & np.isin(c["node"], list(known))
-    moments |= {(int(c["step"][i]), int(c["node"][i])): times[i] for i in np.flatnonzero(rows)}
-    changes: list[tuple[int, float, Log]] = []
-    for (event, node), at_ms in moments.items():
-        cluster.seek(event)
-        state = cluster.node(labels[node - 1])
-        if state.role != "down" and state.log != known[node]:
-            known[node] = state.log or []
-            changes.append((node, at_ms, known[node]))
-    return members, changes
-
-
-def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Log]]) -> None:
-    """Draws a small copy of a node's log under its lane wherever that log changes.
-
-    A copy is shortened or omitted if it would overlap the next copy.
-    """
-    free: dict[int, float] = {}
-    for node, at_ms, log in reversed(changes):
-        x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))
-        available = free.get(node, end + 12) - x - 3
-        columns = _choose_columns(
-            [log], _SMALL_CELL, min(available, 6 * _SMALL_CELL), lanes.trace.epoch_text
-        )
-        if (_total_width(columns) or 28) <= available:
-            free[node] = x
-            place = _transform_near(ax, at_ms, lanes.y(node) + 0.16, 0, -_SMALL_CELL / 2 - 1)
-            _draw_row(
-                ax, place, log, columns, _SMALL_CELL, f"change-{node}", lanes.trace.epoch_text
-            )
+    cluster.seek(int(c["step"][c["time_ns"] / 1e6 <= lanes.end_ms].max(initial=0)))
+    return [cluster.node(label) for label in lanes.trace.labels[: lanes.trace.nodes]]

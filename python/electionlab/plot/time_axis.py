@@ -73,9 +73,10 @@ class TimeAxis:
         widths = np.diff(self.times)
         by_hand = self._is_within(instants)
         busy = self._is_within(elections) & ~by_hand
-        self.takes_time = not by_hand.all()
+        self._numbers = [(at, str(n)) for s in self.steps for at, n in s.numbers]
+        self.takes_time = not (by_hand.all() and self._numbers)
         busy_ms, quiet_ms = widths[busy].sum(), widths[~busy & ~by_hand].sum()
-        for_steps = _STEP * sum(len(s.numbers) + 1 for s in self.steps)
+        for_steps = _STEP * sum(max(len(s.numbers), 1) + 1 for s in self.steps)
         for_busy = _ARROW * busy_ms / flight_ms
         # The steps are what the user wants to see, so elections give way to them.
         for_steps = min(for_steps, _MOST * for_steps / (for_steps + for_busy / 6 or 1))
@@ -126,24 +127,25 @@ class TimeAxis:
             label = f"event (steps by hand take no time; all at {style.digits(self.times[0])} ms)"
         if self.factor > 1:
             label += f"; yellow: time is stretched {self.factor:,}-fold"
-        if self.steps and self.takes_time:
+        if self._numbers and self.takes_time:
             label += "; violet: events by hand, which take no time"
+        elif self.steps and self.takes_time:
+            label += "; violet: no time passes"
         ax.set_xlabel(style.wrap_to_axes(ax, label, 15), fontsize=style.FONT_SIZE + 1)
         ax.tick_params(axis="x", labelsize=style.FONT_SIZE)
         if self.factor == 1 and not self.steps:
             return
-        numbers = [(at, str(n)) for s in self.steps for at, n in s.numbers]
         if not self.takes_time:
-            ax.set_xticks(*self._fitting(ax, numbers))
+            ax.set_xticks(*self._fitting(ax, self._numbers))
             return
-        for at, text in zip(*self._fitting(ax, numbers), strict=True):
+        for at, text in zip(*self._fitting(ax, self._numbers), strict=True):
             look = {"ha": "center", "va": "bottom", "color": style.GREY, "gid": "step-number"}
             place = ax.get_xaxis_transform()
             style.write(ax, at, 0.004, text, transform=place, fontsize=style.FONT_SIZE - 1, **look)
         ticks = []
         for start, end, _ in self.steps:
             ax.axvspan(start, end, color=_STEPS_COLOUR, linewidth=0, zorder=-1, gid="steps")
-            ticks += [(start, style.digits(start)), (end, style.digits(start))]
+            ticks += [(at, style.digits(round(start, 4))) for at in (start, end)]
         starts, ends = self.times[:-1][self._is_stretched], self.times[1:][self._is_stretched]
         for start, end in zip(starts, ends, strict=True):
             ax.axvspan(start, end, color=style.HIGHLIGHT, linewidth=0, zorder=-1, gid="zoom")

@@ -18,7 +18,15 @@ from electionlab.plot.label_placement import width_of
 from electionlab.plot.lanes import describe, make_lanes
 from electionlab.plot.layout import EDGE_IN
 from electionlab.plot.sizes import Size
-from electionlab.plot.titles import EMPTY_RUN, capitalized, format_ms, healings, name_nodes
+from electionlab.plot.titles import (
+    EMPTY_RUN,
+    capitalized,
+    format_ms,
+    healings,
+    lacking_quorum,
+    name_nodes,
+)
+from electionlab.traces import timeline
 from electionlab.traces.elections import Election, Tally, elections, has_phases
 from electionlab.traces.trace import Trace
 
@@ -280,6 +288,15 @@ def _count_outcomes(found: Sequence[Election]) -> str:
     )
 
 
+def _lasting_leader(trace: Trace, found: Sequence[Election]) -> str:
+    """Returns a clause on a node that leads during all of these elections, or "" if none does."""
+    for reign in timeline.reigns(trace) if found else ():
+        if reign.start_ms <= found[0].start_ms and not reign.end_ms <= found[-1].start_ms:
+            lack = lacking_quorum(trace, found[-1].start_ms)
+            return f", and node {trace.labels[reign.node - 1]} remains the leader{lack}"
+    return ""
+
+
 def _headline(trace: Trace, found: Sequence[Election]) -> str:
     for election in sorted(found, key=lambda election: -len(election.winners)):
         name, twice = _name(trace, election), election.double_voters
@@ -305,7 +322,7 @@ def _headline(trace: Trace, found: Sequence[Election]) -> str:
     elif not won and has_phases(trace):
         result = "no ballot has a quorum of acceptances"
     else:
-        result = listed(wins) or "nobody wins"
+        result = listed(wins) or f"nobody wins{_lasting_leader(trace, found)}"
     rest = _count_outcomes(lost)
     if len(lost) == 1 and lost[0].word != "pre-vote":
         rest = f"{_name(trace, lost[0])} is {lost[0].outcome}"

@@ -2,6 +2,7 @@
 
 Steps by hand take no time, but a picture places everything by its time. So it draws a copy of the
 trace in which these steps are a nanosecond apart, and its axis makes each such nanosecond wide.
+A leadership that takes no time gets such a nanosecond too.
 """
 
 from __future__ import annotations
@@ -15,16 +16,21 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.timeouts import NEVER_MS, SKIPS_TIME
 from electionlab.model.topology import Topology
+from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
+
+# More leaderships of 0 ms would leave no room for the rest of the run, so earlier ones get a mark.
+_MAX_WIDENED = 4
 
 
 class Steps(NamedTuple):
     """Steps that all happen at ``start_ms``, and are drawn between it and ``end_ms``.
 
     ``numbers`` has the moment at which each step is drawn, and its number, as in ``Event.step``.
+    It is empty for an instant that is only widened to show a leadership of 0 ms.
     """
 
     start_ms: float
@@ -36,24 +42,33 @@ class SpreadTrace(Trace):
     """A trace whose columns have the steps by hand 1 ns apart. All other times are unchanged.
 
     Attributes:
-        steps: The steps of each instant at which the run was steered, in order.
+        steps: The steps of each instant at which the run was steered or had a leadership of 0 ms,
+            in order.
     """
 
     def __init__(self, trace: Trace) -> None:
         vars(self).update(vars(trace))
         self._original, self._spread = trace, dict(trace._columns)
         self.steps: list[Steps] = []
-        if not (instants := _steered_instants(trace)):
-            return
         c = trace._columns
         times, end_ns = c["time_ns"].copy(), 0
-        for rows in instants:
+        for rows in _steered_instants(trace):
             start_ns = max(int(times[rows[0]]), end_ns)
             numbers, places = np.unique(c["step"][rows], return_inverse=True)
             times[rows] = start_ns + 1 + places
             end_ns = start_ns + len(numbers) + 1
             moments = [(ns / 1e6, n) for ns, n in enumerate(numbers.tolist(), start_ns + 1)]
             self.steps.append(Steps(start_ns / 1e6, end_ns / 1e6, moments))
+        steered = {steps.start_ms for steps in self.steps}
+        for reign in _reigns_without_time(trace):
+            if reign.start_ms not in steered:
+                start_ns = int(times[reign.start_row])
+                later = c["step"] > c["step"][reign.start_row]
+                times[later] = np.maximum(times[later], start_ns + 1)
+                self.steps.append(Steps(start_ns / 1e6, (start_ns + 1) / 1e6, []))
+        if not self.steps:
+            return
+        self.steps.sort()
         times = np.maximum.accumulate(times)
         # The row of a delivery repeats when its message was sent, so that time has to move too.
         other = c["other_ns"].copy()
@@ -88,12 +103,23 @@ class SpreadTrace(Trace):
 
     def after_steps(self, at_ms: float) -> float:
         """Returns the moment at which all steps of an instant are over."""
-        return steps.end_ms if (steps := self.steps_at(at_ms)) else at_ms
+        while (steps := self.steps_at(at_ms)) and steps.end_ms > at_ms:
+            at_ms = steps.end_ms
+        return at_ms
 
     def _step_at(self, at_ms: float) -> int | None:
         numbers = steps.numbers if (steps := self.steps_at(at_ms)) else []
         taken = bisect.bisect_right(numbers, at_ms, key=lambda step: step[0])
         return numbers[taken - 1][1] if taken else None
+
+
+def _reigns_without_time(trace: Trace) -> list[timeline.Reign]:
+    """Returns the last few reigns that end when they begin, or begin when the run ends."""
+    return [
+        reign
+        for reign in timeline.reigns(trace)
+        if reign.start_ms == (reign.end_ms if reign.ended else trace.end_ms)
+    ][-_MAX_WIDENED:]
 
 
 def _steered_instants(trace: Trace) -> list[npt.NDArray[np.int64]]:

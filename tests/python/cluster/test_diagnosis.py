@@ -6,6 +6,7 @@ import random
 from typing import Any
 
 import pytest
+from matplotlib.figure import Figure
 
 import electionlab as el
 from electionlab.debugger import Session
@@ -206,3 +207,59 @@ def test_nobody_is_eligible_once_all_members_have_left_the_election() -> None:
     assert cluster.diagnosis.cause == "nobody_eligible"
     cluster.command(2, "Campaign")
     assert cluster.run_until_leader().node == 2
+
+
+@pytest.mark.parametrize("protocol", [el.Raft, el.RaftLog, el.MultiPaxos, el.Zab, el.Viewstamped])
+def test_the_side_without_a_majority_is_blamed_for_a_partition(protocol: Any) -> None:
+    cluster = el.Cluster(protocol(5), seed=1, initial_leader=1)
+    minority = cluster.fork()
+    cluster.partition([1, 2, 3], [4, 5])
+    cluster.run(until=2000)
+    assert (cluster.diagnosis.cause, cluster.diagnosis.fields) == (
+        "followers_cut_off",
+        {"nodes": [4, 5]},
+    )
+    assert "majority" not in headline(cluster.trace, 0, cluster.now)
+    minority.partition([1, 2], [3, 4, 5])
+    minority.run(until=20)
+    assert minority.diagnosis.cause == "leader_cut_off"
+    assert minority.diagnosis.reason in headline(minority.trace, 0, minority.now)
+
+
+def test_titles_name_the_leader_that_lacks_a_majority_and_the_one_that_keeps_it() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
+    healthy = cluster.fork()
+    cluster.isolate(1)
+    cluster.run_until_new_leader()
+    assert "node 1 cannot reach a majority" in headline(cluster.trace, 0, cluster.now)
+    healthy.partition([1, 2, 3], [4, 5])
+    healthy.run(until=1000)
+    ax = healthy.trace.plot_votes(ax=Figure().subplots())
+    assert "node 1 remains the leader" in ax.get_title("left")
+
+
+def test_an_earlier_election_is_not_denied() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster.run_for(1)
+    assert "yet" in cluster.diagnosis.reason
+    cluster.crash(cluster.run_until_leader())
+    assert cluster.diagnosis.cause == "no_candidate"
+    assert "yet" not in cluster.diagnosis.reason
+
+
+RINGS = [el.ChangRoberts, el.LeLann, el.Franklin, el.HirschbergSinclair, el.Peterson, el.ItaiRodeh]
+
+
+@pytest.mark.parametrize("ring", RINGS)
+def test_a_node_on_a_ring_is_a_candidate_only_while_it_takes_part_and_may_win(ring: Any) -> None:
+    for seed in range(10):
+        cluster = el.Cluster(ring([2, 9, 4, 7, 1, 8, 3, 6], initiators=[4]), seed=seed)
+        cluster.run_for(1)
+        seen = [{4}]
+        while cluster.leader is None:
+            now = {label for label, node in cluster.nodes.items() if node.role == "candidate"}
+            assert cluster.now > 1 or now == {4}, seed
+            assert not (now - seen[-1]) & set().union(*seen), seed  # A loser does not return.
+            seen.append(now)
+            cluster.step()
+        assert len(seen[-1]) <= (2 if ring is el.Peterson else 1), seed  # It ends within a phase.

@@ -57,7 +57,6 @@ def test_log_entries_are_coloured_by_term_and_filled_when_committed(protocol: An
     assert_shows(cluster.trace.plot(ax=axes()), cluster)
     ax = cluster.trace.plot(ax=axes(), end_ms=80)
     assert_shows(ax, earlier)
-    assert cells(ax, f"change-2-{len(earlier.logs[2])}")
     assert not cells(cluster.trace.plot(ax=axes(), state=False))
 
 

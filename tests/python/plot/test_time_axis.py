@@ -118,6 +118,7 @@ def test_a_sequence_diagram_has_a_partition_that_begins_and_ends_between_steps()
 @pytest.mark.parametrize(("second", "scale"), [(4, "linear"), (3, "function")])
 def test_actions_are_simultaneous_unless_one_node_acts_twice(second: int, scale: str) -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
+    cluster.run_for(20)
     cluster.crash(1)
     cluster.crash(2)
     cluster.fire(3, "election")
@@ -209,3 +210,25 @@ def test_tick_labels_stay_apart_beside_the_logs(seed: int) -> None:
     cluster.run_for(1300)
     boxes = [label.get_window_extent() for label in cluster.trace.plot().get_xticklabels()]
     assert all(left.x1 + 3 < right.x0 for left, right in itertools.pairwise(boxes))
+
+
+@pytest.mark.parametrize("plot", ["plot", "plot_roles"])
+@pytest.mark.parametrize("family", FAMILIES)
+def test_a_leadership_of_0_ms_gets_a_labelled_bar(family: Any, plot: str) -> None:
+    cluster = el.Cluster(family(5), seed=7)
+    cluster.run_until_leader()
+    lost_ms = cluster.crash("leader").at_ms
+    cluster.run_until_new_leader()
+    ax = getattr(cluster.trace, plot)(ax=axes())
+    assert sum(text.get_text().startswith("leads") for text in ax.texts) == 2
+    # The title still gives times, and not the numbers of events.
+    assert f"at {lost_ms:.3g} ms; {cluster.now - lost_ms:.3g} ms later" in ax.get_title("left")
+
+
+def test_many_leaderships_of_0_ms_leave_room_for_the_rest_of_the_run() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1)
+    for _ in range(30):
+        cluster.crash(cluster.run_until_new_leader(), restart_after_ms=50)
+    ax = cluster.trace.plot_roles(ax=axes())
+    widened = [np.ptp(places(ax, steps[:2])) for steps in SpreadTrace(cluster.trace).steps]
+    assert 0.1 < sum(widened) < 0.6

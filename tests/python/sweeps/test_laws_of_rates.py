@@ -15,6 +15,7 @@ import pytest
 
 import electionlab as el
 from electionlab import actions, experiments
+from electionlab.plot.titles import headline
 from tests.python.model.python_protocols import LowestLeads
 from tests.support import FAIL_OVER
 
@@ -134,7 +135,7 @@ def test_a_wait_the_failovers_record_and_the_diagnosis_agree(protocol: Any, faul
     protocol = LowestLeads(5) if isinstance(protocol, LowestLeads) else protocol.replace(nodes=5)
     scale = scale_ms(protocol)
     for seed in range(20):
-        first = el.Cluster(protocol, seed=seed, record=False)
+        first = el.Cluster(protocol, seed=seed, record=seed < 3)
         first.run_until_leader(agreed=True)
         first.run_for(np.random.default_rng(seed).uniform(3, 6) * scale)
         old, lost_ms = first.leader, first.now
@@ -149,3 +150,10 @@ def test_a_wait_the_failovers_record_and_the_diagnosis_agree(protocol: Any, faul
         assert new.node in first.acting_leaders, seed
         if fault == "crash":
             assert (first.diagnosis.state, first.leader) == ("agreed", new.node), seed
+        if seed < 3:
+            title = headline(first.trace, lost_ms, first.now)
+            assert f" {new.node} " in f"{title} ".replace(",", " "), (seed, title)
+            if len(first.acting_leaders) > 1:
+                assert "both lead" in title, (seed, title)
+            if first.diagnosis.cause in ("leader_cut_off", "leader_without_service"):
+                assert first.diagnosis.reason in title, (seed, title)

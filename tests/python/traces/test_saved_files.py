@@ -137,10 +137,12 @@ def test_a_read_only_trace_has_the_same_rows_as_the_run(protocol: Any, tmp_path:
 def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
     live = split(["carol", "alice", "bob"]).trace
     trace = read_only(saved(live, tmp_path / "run.jsonl", RENAMED_OPTION))
-    # A file has no states, so only the values of the nodes are missing.
+    # A file has no states, so only the values of the nodes and the diagnosis are missing.
     assert values.samples_of(lanes.make_lanes(live, None, None, None))
     assert not values.samples_of(lanes.make_lanes(trace, None, None, None))
-    assert trace.plot_roles().get_title("left") == live.plot_roles().get_title("left") != ""
+    title = trace.plot_roles().get_title("left")
+    assert title
+    assert live.plot_roles().get_title("left").startswith(f"{title}, but")
     saving.save(trace.plot(), tmp_path / "run.png")
     trace.to_html(tmp_path / "run.html")
     assert 'id="engine"' not in (tmp_path / "run.html").read_text(encoding="utf-8")
