@@ -191,7 +191,7 @@ def main() -> None:
             cells = [coverage(case, metric, statistic, size) for size in SIZES]
             lowest = min(lowest, *(cell.honest for cell in cells))
             name, truth = getattr(statistic, "__name__", statistic), case.truth(metric, statistic)
-            head = ("" if row else case.name, f"`{metric}`", name, f"{truth:.4g}")
+            head = ("" if row else case.name, f"`{metric}`", name, f"{float(f'{truth:.4g}'):g}")
             print("| " + " | ".join(map(str, (*head, *cells))) + " |", flush=True)
     if lowest < RULE:
         raise SystemExit(f"one cell has only {100 * lowest:.1f} %")

@@ -203,9 +203,9 @@ extern "C" __attribute__((import_module("page"), import_name("exponential"))) vo
 write_exponential(double value, char* text);
 
 // Implements `std::to_chars` for doubles, which emscripten's old standard library lacks. Trace
-// hashes depend on the output, so this function follows the C++ standard exactly. It uses fixed
-// notation, unless scientific notation is shorter.
-std::to_chars_result std::to_chars(char* first, char*, double value) {
+// hashes depend on the output, so this function follows the C++ standard exactly. In fixed
+// notation, it does so only below 1e15, which is all that the engine needs.
+std::to_chars_result std::to_chars(char* first, char*, double value, chars_format format) {
     char text[32] = {};
     write_exponential(std::fabs(value), text);
     std::string scientific = text;
@@ -220,16 +220,11 @@ std::to_chars_result std::to_chars(char* first, char*, double value) {
         fixed = "0." + std::string(-point, '0') + fixed;
     } else if (point < std::ssize(fixed)) {
         fixed.insert(point, ".");
-    } else if (point <= 15) {
-        fixed.resize(point, '0');
     } else {
-        // Print all digits of this large number. If `text` is too small, the digits are truncated.
-        // That is harmless, because the scientific notation is then shorter and is used instead.
-        std::snprintf(text, sizeof text, "%.0f", std::fabs(value));
-        fixed = text;
+        fixed.resize(point, '0');
     }
     const std::string best =
-        (std::signbit(value) ? "-" : "") + (fixed.size() <= scientific.size() ? fixed : scientific);
+        (std::signbit(value) ? "-" : "") + (format == chars_format::fixed ? fixed : scientific);
     return {std::copy(best.begin(), best.end(), first), {}};
 }
 #endif

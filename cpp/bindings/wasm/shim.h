@@ -12,7 +12,8 @@
 
 namespace std {
 
-to_chars_result to_chars(char* first, char* last, double value);  // defined in entry.cpp
+// Defined in entry.cpp.
+to_chars_result to_chars(char* first, char* last, double value, chars_format format);
 
 template <class To, class From>
 constexpr To bit_cast(const From& from) noexcept {

@@ -47,8 +47,13 @@ void write_number(std::string& out, double number) {
         out += "null";
         return;
     }
+    // People read these numbers too, so write 600000.0 and not the shorter 6e+05.
+    const double size = std::abs(number);
+    const bool is_plain = size == 0 || (size >= 1e-4 && size < 1e15);
+    const auto format = is_plain ? std::chars_format::fixed : std::chars_format::scientific;
     std::array<char, 32> buffer{};
-    const auto end = std::to_chars(buffer.data(), buffer.data() + buffer.size(), number).ptr;
+    const auto end =
+        std::to_chars(buffer.data(), buffer.data() + buffer.size(), number, format).ptr;
     const std::string_view text(buffer.data(), static_cast<std::size_t>(end - buffer.data()));
     out += text;
     if (text.find_first_of(".e") == std::string_view::npos) {

@@ -22,6 +22,12 @@ def counted(number: float, noun: str, plural: str = "") -> str:
     return f"{number:,.15g} {noun if number == 1 else plural or noun + 's'}"
 
 
+def significant(number: float, digits: int = 6) -> str:
+    """Rounds like the format "g", but writes a large number in full instead of as "4.48777e+06"."""
+    text = f"{number:.{digits}g}"
+    return f"{number:.0f}" if "e+" in text and abs(number) < 1e16 else text
+
+
 def compact(number: float) -> str:
     """Writes a number with two significant digits, such as "0.35", "11k" or "2.5M"."""
     number = float(f"{number:.2g}")

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from electionlab import _core
 from electionlab._util.attributes import no_attribute
-from electionlab._util.text import aligned
+from electionlab._util.text import aligned, significant
 
 #: The largest simulated time, in ms. The engine has the same limit.
 MAX_MS = 1e9
@@ -158,7 +158,7 @@ def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:
         raise ValueError(
             f"{name}={span_ms!r}: must be a number of milliseconds from 0 to "
             f"{MAX_MS - now_ms:.16g}; the time is now {now_ms:.16g} ms, and no run goes beyond "
-            f"{MAX_MS:g}"
+            f"{significant(MAX_MS)}"
         )
     return end
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from electionlab._core import PendingEvent, step_in_words
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
-from electionlab._util.text import counted
+from electionlab._util.text import counted, significant
 from electionlab._util.timeouts import NEVER_MS
 from electionlab._util.validation import whole_number
 from electionlab.actions import Action
@@ -158,7 +158,7 @@ class ReplayedRun:
         for step, end in zip(self.steps, events[1:], strict=True):
             if step["step"] == "tick" and self._tick_ms is not None:
                 ticks += 1
-                descriptions.append([f"time advances to {ticks * self._tick_ms:g} ms"])
+                descriptions.append([f"time advances to {significant(ticks * self._tick_ms)} ms"])
                 continue
             reasons = notes["text"][notes["step"].between(begin + 1, end)]
             descriptions.append([in_words(step), *reasons])

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
 from electionlab._util.progress import SearchCallback, keep_on_ctrl_c, search_progress
-from electionlab._util.text import counted
+from electionlab._util.text import counted, significant
 from electionlab._util.validation import no_such
 from electionlab.actions import command
 from electionlab.checker.counterexample import Run
@@ -377,7 +377,11 @@ def _join_columns(texts: Sequence[str], titles: Sequence[str] | None = None) -> 
 
 
 def _format_span(ms: float | tuple[float, float]) -> str:
-    return f"{ms[0]:g} to {ms[1]:g}" if isinstance(ms, tuple) else f"{ms:g}"
+    return (
+        f"{significant(ms[0])} to {significant(ms[1])}"
+        if isinstance(ms, tuple)
+        else significant(ms)
+    )
 
 
 def _chosen_names(name: str, given: Sequence[str] | None, known: Sequence[str]) -> list[str]:

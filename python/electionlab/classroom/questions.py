@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from electionlab._core import Event
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, ranked
-from electionlab._util.text import aligned
+from electionlab._util.text import aligned, significant
 from electionlab._util.validation import MAX_MS, UsageWarning, real_number, user_stacklevel
 from electionlab.actions import Action, NodesLike, nodes_of
 from electionlab.cluster.cluster import Cluster
@@ -113,8 +113,10 @@ class Election:
                 f"Message delays: {self.message_delays:g} = {_format_sum(self.chain) or 'none'}"
             )
         if overlap_ms := round(self.cluster.metrics["split_brain_ms"], 3):
-            lines.append(f"Two nodes led at once for {overlap_ms:g} ms.")
-        lines.append(f"(One message delay is {self.delay_ms:g} ms; seed {self.cluster.seed}.)")
+            lines.append(f"Two nodes led at once for {significant(overlap_ms)} ms.")
+        lines.append(
+            f"(One message delay is {significant(self.delay_ms)} ms; seed {self.cluster.seed}.)"
+        )
         return "\n".join(lines)
 
 
@@ -152,7 +154,7 @@ class _TimeoutCauses:
                     self._event_that_set_timer[step],
                 )
             else:
-                name, step = f"until the {event.kind} at {event.at_ms:g} ms", 0
+                name, step = f"until the {event.kind} at {significant(event.at_ms)} ms", 0
             links.append((name, event.at_ms - (self._events[step].at_ms if step else 0)))
         return links[::-1]
 
@@ -305,7 +307,9 @@ def run_election(
     if cluster.run(until=has_ended, within_ms=min(max(60_000, 100 * len(labels) * delay_ms), 1e8)):
         leader = cluster.run_until_leader(within_ms=0)
     else:
-        reason = f"the election has not ended after {cluster.now:g} ms; {cluster.explain()}"
+        reason = (
+            f"the election has not ended after {significant(cluster.now)} ms; {cluster.explain()}"
+        )
         leader = NoLeader(reason, cluster.now)
     stop_watching()
 

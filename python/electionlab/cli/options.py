@@ -24,6 +24,7 @@ from typing import Annotated, Any, get_args
 import typer
 from typer.models import OptionInfo
 
+from electionlab._util.text import significant
 from electionlab._util.type_hints import accepted_types
 from electionlab.cli.arguments import (
     byte_count,
@@ -112,7 +113,7 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
 
 
 def _format_time(value: float) -> str:
-    return f"{value / 1000:g}s" if value >= 1000 else f"{value:g}ms"
+    return f"{significant(value / 1000)}s" if value >= 1000 else f"{significant(value)}ms"
 
 
 def _default_text(parameter: inspect.Parameter, parser: _Parser | None) -> Any:

@@ -11,7 +11,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
-from electionlab._util.text import aligned
+from electionlab._util.text import aligned, significant
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
 from electionlab._util.validation import no_such, whole_number
 from electionlab.cli.arguments import (
@@ -243,14 +243,17 @@ def run(
             )
     elif not cluster.run_until_settled():
         typer.echo(
-            f"The run had not settled at {cluster.now:g} ms, so its totals are lower bounds.",
+            f"The run had not settled at {significant(cluster.now)} ms, so its totals are "
+            "lower bounds.",
             err=True,
         )
     _refuse_faults_without_a_leader(cluster)
     for at_ms, action in actions:
         if at_ms > cluster.now:
             kind = action["do"]["action"]
-            typer.echo(f"Warning: the run ended before --{kind} at {at_ms:g} ms", err=True)
+            typer.echo(
+                f"Warning: the run ended before --{kind} at {significant(at_ms)} ms", err=True
+            )
     if trace is not None:
         write_file("trace", trace, cluster.trace.save)
     if not as_json and (note := preset_note(target)):
@@ -273,7 +276,7 @@ def _refuse_faults_without_a_leader(cluster: Cluster) -> None:
             if cluster.protocol.facts["success"] == "value":
                 remedy = "name a node, because this protocol has no leader"
             raise ValueError(
-                f"--{row['action']} leader@{cluster.now:g}ms: nobody leads at that time "
+                f"--{row['action']} leader@{significant(cluster.now)}ms: nobody leads at that time "
                 f"({cluster.explain()}); {remedy}"
             )
 
@@ -368,5 +371,5 @@ def list_protocols(
 def _format_option_value(value: Any) -> str:
     """Formats a value as the user would write it after --option."""
     if isinstance(value, list) and len(value) == 2:
-        return ":".join(f"{end:g}" for end in value)
+        return ":".join(significant(end) for end in value)
     return value if isinstance(value, str) else json.dumps(value)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import html
+import itertools
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from numbers import Integral
@@ -179,15 +180,19 @@ class Logs(dict[Label, list[LogEntry]]):
     """The members' replicated logs, by label. ``print`` shows the end of each on one line."""
 
     _MAX_ENTRIES = 12
+    #: The words for the entries' terms, such as "term 2" or "ballot 1.3".
+    _terms: dict[int, str]
 
-    def __str__(self) -> str:
+    def __repr__(self) -> str:
         if not self:
             return "The protocol has no log."
         lines = ["Logs (entries in parentheses are not known to be committed):"]
         for node, log in self.items():
-            labels = [e.label if e.committed else f"({e.label})" for e in log[-self._MAX_ENTRIES :]]
-            earlier = "... " if len(log) > len(labels) else ""
-            lines.append(f"  node {node}: {earlier}{' '.join(labels) or 'empty'}")
+            parts = ["..."] if len(log) > self._MAX_ENTRIES else []
+            for term, entries in itertools.groupby(log[-self._MAX_ENTRIES :], lambda e: e.term):
+                labels = (e.label if e.committed else f"({e.label})" for e in entries)
+                parts.append(f"[{self._terms[term]}] {' '.join(labels)}")
+            lines.append(f"  node {node}: {' '.join(parts) or 'empty'}")
         return "\n".join(lines)
 
 
@@ -319,7 +324,9 @@ def _node_rows(cluster: Cluster, nodes: list[Node]) -> list[dict[str, str]]:
             row[node.epoch_word] = "-" if node.role == "down" else _cell(node._own_epoch)
         for value in shown["values"]:
             name = value["name"]
-            row[f"{name} state" if name in row else name] = value["text"]
+            row[f"{name} state" if name in row else name] = (
+                "-" if value["text"] == "–" else value["text"]
+            )
         if shown["voted_for"] is not None:  # Pictures leave out a vote for oneself.
             row.setdefault("voted for", str(shown["voted_for"]))
         rows.append(row)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from electionlab._util.text import significant
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol, own_policy
 
@@ -18,8 +19,8 @@ class Timeout(NamedTuple):
         if self.longest_ms is None:
             return "unknown"
         if self.shortest_ms is None:
-            return f"up to {self.longest_ms:g}"
-        return "-".join(dict.fromkeys(f"{end:g}" for end in self))
+            return f"up to {significant(self.longest_ms)}"
+        return "-".join(dict.fromkeys(map(significant, (self.shortest_ms, self.longest_ms))))
 
 
 def timeout_of(protocol: Protocol | UserProtocol) -> Timeout:

@@ -15,6 +15,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import significant
 from electionlab._util.validation import is_real, real_number
 from electionlab.sweeps import intervals
 
@@ -34,7 +35,7 @@ class Above:
     threshold: float
 
     def __repr__(self) -> str:
-        return f"above({self.threshold:g})"
+        return f"above({significant(self.threshold)})"
 
 
 Statistic = str | float | Above | Callable[[Array], float]
@@ -112,8 +113,11 @@ class Estimate:
     def __repr__(self) -> str:
         censored = f", {self.censored} censored" if self.censored else ""
         violated = f", {self.violated} violated an invariant" if self.violated else ""
-        ends = f"[{self.low:.6g}, {self.high:.6g}]"
-        return f"{self.sign}{self.value:.6g} {ends} ({self.trials} trials{censored}{violated})"
+        ends = f"[{significant(self.low)}, {significant(self.high)}]"
+        return (
+            f"{self.sign}{significant(self.value)} {ends} ({self.trials} "
+            f"trials{censored}{violated})"
+        )
 
 
 def level_of(statistic: Any) -> float | None:
@@ -252,7 +256,10 @@ def _mean(values: Array, censored: Array | None) -> Estimate:
     if values.min() == values.max() and not is_seen_count:
         warning = without_spread(value, values.size)
         if math.isfinite(high):
-            warning += f", and the interval assumes that they differ by {abs(value) or 1:g} at most"
+            warning += (
+                ", and the interval assumes that they differ by "
+                f"{significant(abs(value) or 1)} at most"
+            )
     return Estimate(value, low, high, values.size, 0, warning=warning)
 
 
@@ -261,7 +268,10 @@ def without_spread(value: float, trials: int) -> str:
     if trials == 1:
         return "there is only one trial, so others may differ"
     share = 100 * intervals.unseen_share(trials)
-    return f"all {trials:,} trials gave {value:g}, but up to {share:.2g} % of trials may differ"
+    return (
+        f"all {trials:,} trials gave {significant(value)}, but up to {share:.2g} % of trials "
+        "may differ"
+    )
 
 
 def _share(values: Array, censored: Array | None, threshold: float) -> Estimate:

@@ -20,6 +20,7 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c
+from electionlab._util.text import significant
 from electionlab._util.validation import (
     no_such,
     real_number,
@@ -145,7 +146,7 @@ class Tail(Estimate):
         ends = "" if self.at_most else f" [{self.low:.3g}, {self.high:.3g}]"
         loss = describe_transport([self._point.definition["config"]["network"]])
         setup = f"{self.experiment}, with {loss}" if loss else self.experiment
-        return f"P({self.metric} > {self.above_ms:g}) {found}{ends} after {setup}"
+        return f"P({self.metric} > {significant(self.above_ms)}) {found}{ends} after {setup}"
 
 
 @explained
@@ -237,7 +238,7 @@ def tail(
         if not isinstance(experiment.lasting_ms, str) and np.min(experiment.lasting_ms) < above_ms:
             raise ValueError(
                 f"lasting_ms={experiment.lasting_ms!r}: must be None or at least "
-                f"above_ms={above_ms:g}, because tail cannot heal a partition"
+                f"above_ms={significant(above_ms)}, because tail cannot heal a partition"
             )
         experiment = experiment.replaced(lasting_ms=None)
     experiment = _check_experiment(protocol, experiment)
@@ -377,7 +378,7 @@ def _check_against_sweep(
             )
             raise ValueError(
                 f"experiment={given!r}: in {abs(extra)} of {_COMPARED_TRIALS} trials {problem}, or "
-                f"use el.sweep(...).estimate({metric!r}, el.sweeps.above({above_ms:g}))"
+                f"use el.sweep(...).estimate({metric!r}, el.sweeps.above({significant(above_ms)}))"
             )
 
 
@@ -485,18 +486,22 @@ def _reliability_warning(
     found = []
     *_, (above_ms, last) = curve.items()
     if last.at_most:
-        found.append(f"no run lasted {above_ms:g} ms, so the result is only an upper bound")
+        found.append(
+            f"no run lasted {significant(above_ms)} ms, so the result is only an upper bound"
+        )
         if reached := [(ms, one) for ms, one in curve.items() if not one.at_most]:
             ms, one = reached[-1]
             found[0] += (
-                f" (the runs reached {ms:g} ms, with a probability of about {one.value:.0e})"
+                f" (the runs reached {significant(ms)} ms, with a probability of about "
+                f"{one.value:.0e})"
             )
     elif missed:
         found.append(
             "the value is only a lower bound, because splitting misses rare single events that may "
             f"cause more long failovers: {' or '.join(missed)}. The interval ends at the bound "
             "from plain trials. To narrow it, count more trials with el.sweep(...) and the "
-            f"statistic el.sweeps.above({above_ms:g}); a probability p needs about 10 / p trials"
+            f"statistic el.sweeps.above({significant(above_ms)}); a probability p needs about "
+            "10 / p trials"
         )
     # One run that met an outlier by luck can lift even a lower bound above the truth.
     if error > goal and not last.at_most:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 
 from electionlab import _core
+from electionlab._util.text import significant
 from electionlab._util.untrusted import shown
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.traces import timeline
@@ -37,7 +38,9 @@ def sequence_diagram(
     if end <= start:
         raise ValueError(f"end_ms={end_ms!r}: must be later than start_ms={start!r}")
     if start > trace.end_ms:
-        raise ValueError(f"start_ms={start_ms!r}: the run ends at {round(trace.end_ms, 3):g} ms")
+        raise ValueError(
+            f"start_ms={start_ms!r}: the run ends at {significant(round(trace.end_ms, 3))} ms"
+        )
     whole_number("max_messages", max_messages, 0)
     everyone = f"n1,n{trace.actors}" if trace.actors > 1 else "n1"
     sent = [m for m in timeline.messages(trace, kinds) if start <= m.sent_ms <= end]

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from electionlab._util.labels import Label
+from electionlab._util.text import significant
 from electionlab._util.timeouts import TIMEOUTS
 
 if TYPE_CHECKING:
@@ -74,7 +75,8 @@ def timeouts(trace: Trace, nodes: Collection[int], start_ms: float, end_ms: floa
     wanted = (c["step"] > first) & (times <= end_ms) & np.isin(c["node"], list(nodes))
     if (count := np.unique(c["step"][wanted]).size) > _MAX_EVENTS:
         raise ValueError(
-            f"start_ms={start_ms:g}, end_ms={end_ms:g}: this range has {count:,} events; must have "
+            f"start_ms={significant(start_ms)}, end_ms={significant(end_ms)}: this range has "
+            f"{count:,} events; must have "
             f"at most {_MAX_EVENTS:,}, so choose a shorter one or fewer nodes"
         )
     for row in np.flatnonzero(wanted).tolist():

@@ -18,8 +18,8 @@ def call(line: str) -> Any:
 
 def test_a_run_carries_out_commands_and_shows_the_logs() -> None:
     line = "run raft_log -n 3 -o voters=[1] --command 'leader@1s ChangeVoters voters=[1, 2]'"
-    assert "node 2: no-op {1}+{2} {1}&{1,2} {1,2}\n  node 3: empty" in call(line).stdout
-    assert "node 1: no-op {1}+{2}\n" in call(f"{line} --crash 2@5").stdout
+    assert "node 2: [term 1] no-op {1}+{2} {1}&{1,2} {1,2}\n  node 3: empty" in call(line).stdout
+    assert "node 1: [term 1] no-op {1}+{2}\n" in call(f"{line} --crash 2@5").stdout
     assert json.loads(call(f"{line} --json").stdout)["logs"]["2"][-1]["committed"]
 
 
@@ -31,7 +31,7 @@ def test_run_hides_append_entries_that_change_nothing_unless_all_is_given() -> N
 
 def test_run_proposes_text() -> None:
     line = "run raft_log -n 3 --initial-leader 1 --command '1@1s Propose value=\"x = [1\"'"
-    assert "node 3: no-op 'x = [1'" in call(line).stdout
+    assert "node 3: [term 1] no-op 'x = [1'" in call(line).stdout
 
 
 @pytest.mark.parametrize("node", [2, 3])

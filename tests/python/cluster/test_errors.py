@@ -263,7 +263,7 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     (
         "random span",
         lambda c: c.at_random(el.actions.heal(), every_ms=5, from_ms=1e6, until_ms=9e5),
-        r"plan.until_ms=9e\+05: must not be below plan.from_ms=1e\+06",
+        r"plan.until_ms=900000.0: must not be below plan.from_ms=1000000.0",
     ),
     (
         "random nan",

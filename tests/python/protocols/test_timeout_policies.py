@@ -80,7 +80,7 @@ def test_a_timeout_has_the_given_distribution() -> None:
 )
 def test_every_distribution_can_be_a_timeout(delay: el.delays.Delay) -> None:
     raft = el.Raft(1, election_timeout_ms=delay)
-    assert repr(raft) == f"Raft(nodes=1, election_timeout_ms={delay!r})"
+    assert repr(raft) == f"Raft(nodes=1, election_timeout_ms=el.delays.{delay!r})"
     times = el.sweep(raft, experiment=COLD, trials=1000).column("elected_ms")
     assert times.min() >= 150
     assert stats.ks_2samp(times, delay.sample_ms(1000, seed=1)).statistic < 0.09

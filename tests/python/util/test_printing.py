@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
+from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.traces import tables
 
 
@@ -86,3 +87,49 @@ def test_the_tables_of_a_trace_can_be_written_to_parquet(name: str) -> None:
 def test_any_fields_of_a_message_can_be_written_to_parquet(cells: list[Any]) -> None:
     trace = el.Cluster(el.Bully(1)).trace
     tables.table(trace, [[cell] for cell in cells], {"field": "object"}).to_parquet(io.BytesIO())
+
+
+def test_printed_logs_show_their_terms() -> None:
+    logs = after(el.RaftLog(3, logs={1: [1, 1, 2], 2: [1, 1, 3], 3: [1]}), 1).logs
+    for shown in (str(logs), repr(pickle.loads(pickle.dumps(logs)))):
+        assert shown.splitlines()[1:3] == [
+            "  node 1: [term 1] (1) (2) [term 2] (3)",
+            "  node 2: [term 1] (1) (2) [term 3] (3)",
+        ]
+
+
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+@pytest.mark.parametrize("make", PROTOCOLS.values(), ids=list(PROTOCOLS))
+def test_a_printed_protocol_can_be_typed_in_again(make: Any) -> None:
+    values = [
+        *(True, 3, 600_000, (200, 600_000), [2, 3], {1: "x"}, {1: [1, 1]}),
+        *(el.Quorum.at_least(4), el.Quorum.weighted([2, 1, 1, 1, 1])),
+        *(el.delays.exponential(50, min_ms=150), el.delays.percentiles({1: 150, 99: 300})),
+    ]
+    for option in make.about["options"]:
+        for value in [*values, *option["choices"]]:
+            try:
+                protocol = make(5, **{option["name"]: value})
+            except (ValueError, TypeError):
+                continue
+            assert eval(f"el.{protocol!r}") == protocol
+
+
+def test_long_times_are_printed_without_an_exponent() -> None:
+    cluster = el.Cluster(
+        el.Raft(3, election_timeout_ms=(4e6, 6e6), heartbeat_interval_ms=6e5), seed=1
+    )
+    cluster.pause(1, resume_after_ms=6e5)
+    with pytest.warns(el.types.UsageWarning) as caught:
+        cluster.run_for(1e7), cluster.run(until=1e7 + 5), cluster.run(until=cluster.now)
+    result = el.sweep(cluster.protocol, {"heartbeat_interval_ms": [1e6]}, trials=20, threads=1)
+    texts = [
+        cluster,
+        cluster.trace,
+        cluster.nodes,
+        cluster.nodes[2],
+        cluster.metrics,
+        caught[0].message,
+    ]
+    texts += [result, result.estimate("agreed_ms"), result._repr_html_()]
+    assert [str(text) for text in texts if "e+0" in str(text)] == []

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from electionlab._util.text import listed
+from electionlab._util.text import listed, significant
 from electionlab._util.validation import no_such, real_number, whole_number
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, own_policy
@@ -120,7 +120,7 @@ def _with_timeout(protocol: Protocol | UserProtocol, timeout_ms: float) -> Proto
         return protocol.replace(**times_for(protocol, timeout_ms))
     except ValueError as error:
         raise ValueError(
-            f"timeout_ms={timeout_ms:g}: must suit {protocol!r}, but {error}"
+            f"timeout_ms={significant(timeout_ms)}: must suit {protocol!r}, but {error}"
         ) from None
 
 
@@ -148,7 +148,7 @@ def differences(subjects: Sequence[Subject]) -> dict[str, str]:
         for each in subjects
         if each.label in timed
     ):
-        shown = {label: f"{ms:.5g}" if ms else "unknown" for label, ms in beats.items()}
+        shown = {label: significant(ms, 5) if ms else "unknown" for label, ms in beats.items()}
         found["heartbeats"] = f"The heartbeat intervals differ, in ms: {by_value(shown)}."
     longest = {label: timeout.longest_ms for label, timeout in timeouts.items()}
     if (

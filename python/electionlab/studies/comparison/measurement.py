@@ -7,6 +7,7 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from electionlab._util.text import significant
 from electionlab.sweeps.chunks import Columns
 from electionlab.sweeps.estimates import HORIZON, Estimate, Statistic, estimate
 
@@ -56,9 +57,9 @@ class Measurement(Estimate):
     def __str__(self) -> str:
         if math.isnan(self.value):
             return "does not apply"
-        text = f"{self.sign}{self.value:.4g}"
+        text = f"{self.sign}{significant(self.value, 4)}"
         if not math.isnan(self.low):
-            text += f" [{self.low:.4g}, {self.high:.4g}]"
+            text += f" [{significant(self.low, 4)}, {significant(self.high, 4)}]"
         return f"{text} ({self.unfinished})" if self.censored else text
 
 
