@@ -114,11 +114,16 @@ class SpreadTrace(Trace):
 
 
 def _reigns_without_time(trace: Trace) -> list[timeline.Reign]:
-    """Returns the last few reigns that end when they begin, or begin when the run ends."""
+    """Returns the last few reigns that a fault or the end of the run stops as they begin.
+
+    A node that steps down at once is left out, because it would seem to be a second leader. The
+    holder of an expired lease does that when it resumes.
+    """
     return [
         reign
         for reign in timeline.reigns(trace)
-        if reign.start_ms == (reign.end_ms if reign.ended else trace.end_ms)
+        if reign.ended in (None, "crashed", "paused")
+        and reign.start_ms == (reign.end_ms if reign.ended else trace.end_ms)
     ][-_MAX_WIDENED:]
 
 

@@ -225,6 +225,15 @@ def test_a_leadership_of_0_ms_gets_a_labelled_bar(family: Any, plot: str) -> Non
     assert f"at {lost_ms:.3g} ms; {cluster.now - lost_ms:.3g} ms later" in ax.get_title("left")
 
 
+def test_a_node_that_resumes_and_steps_down_at_once_is_no_second_leader() -> None:
+    cluster = el.Cluster(el.Lease(2), seed=1, initial_leader=1)
+    cluster.run_for(50)
+    cluster.pause(1, resume_after_ms=300)
+    cluster.run_for(400)
+    assert cluster.metrics["split_brain_ms"] == 0
+    assert "both lead" not in cluster.trace.plot(ax=axes()).get_title("left")
+
+
 def test_many_leaderships_of_0_ms_leave_room_for_the_rest_of_the_run() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
     for _ in range(30):

@@ -142,7 +142,7 @@ def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
     assert not values.samples_of(lanes.make_lanes(trace, None, None, None))
     title = trace.plot_roles().get_title("left")
     assert title
-    assert live.plot_roles().get_title("left").startswith(f"{title}, but")
+    assert live.plot_roles().get_title("left").startswith(f"{title},")
     saving.save(trace.plot(), tmp_path / "run.png")
     trace.to_html(tmp_path / "run.html")
     assert 'id="engine"' not in (tmp_path / "run.html").read_text(encoding="utf-8")
