@@ -412,7 +412,8 @@ class Failover:
         successor: The next leader on which the members agreed. Until they do, it is the first one
             that was elected, or None. It is the old leader if that came back after the loss was
             noticed, or was elected again.
-        detection_ms: The time from the loss until a node gave up on the leader.
+        detection_ms: The time from the loss until a node gave up on the leader. It is 0 if a node
+            was running for election at that moment, as one may be until the members agree.
         election_ms: The time from the detection until a node led again.
         elected_ms: The time from the loss until a node led again.
         followed_ms: The time from the loss until a quorum followed a leader again. It is None
@@ -449,7 +450,13 @@ class Failovers(list[Any]):
 
     def __str__(self) -> str:
         rows = [one if isinstance(one, dict) else vars(one) for one in self]  # Metrics has dicts
-        return aligned([rows[0], *(map(_cell, row.values()) for row in rows)]) if rows else "[]"
+        table = aligned([rows[0], *(map(_cell, row.values()) for row in rows)]) if rows else "[]"
+        if any(row["by_fault"] and row["detection_ms"] == 0 for row in rows):
+            table += (
+                "\ndetection_ms is 0 because a node was running for election when the leader was "
+                "lost.\nTo measure the detection, wait with agreed=True before the fault."
+            )
+        return table
 
     def __getitem__(self, index: Any) -> Any:
         try:

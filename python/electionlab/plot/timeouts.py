@@ -328,7 +328,8 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
         (node,) = nodes
         if node > trace.nodes:
             return f"the {earliest.name} {verb} at the {names[node - 1]} at {moment(trace, at_ms)}"
-        return f"{names[node - 1]} {one} {order}, at {moment(trace, at_ms)}"
+        which = f" ({earliest.name})" if len(TIMEOUTS[trace._declared("base_name")]) > 1 else ""
+        return f"{names[node - 1]} {one} {order}{which}, at {moment(trace, at_ms)}"
 
     if expired:
         state = first(expired, "times out", "time out")

@@ -76,8 +76,8 @@ def timeouts(trace: Trace, nodes: Collection[int], start_ms: float, end_ms: floa
     if (count := np.unique(c["step"][wanted]).size) > _MAX_EVENTS:
         raise ValueError(
             f"start_ms={significant(start_ms)}, end_ms={significant(end_ms)}: this range has "
-            f"{count:,} events; must have "
-            f"at most {_MAX_EVENTS:,}, so choose a shorter one or fewer nodes"
+            f"{count:,} events; must have at most {_MAX_EVENTS:,}, so choose a shorter one or "
+            "fewer nodes"
         )
     for row in np.flatnonzero(wanted).tolist():
         events[int(c["step"][row]), int(c["node"][row])].append(row)

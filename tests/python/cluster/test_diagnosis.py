@@ -263,3 +263,17 @@ def test_a_node_on_a_ring_is_a_candidate_only_while_it_takes_part_and_may_win(ri
             seen.append(now)
             cluster.step()
         assert len(seen[-1]) <= (2 if ring is el.Peterson else 1), seed  # It ends within a phase.
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_titles_of_a_ring_tell_its_crash_and_all_of_its_split_brain(seed: int) -> None:
+    crashed = el.Cluster(el.Ring(5), seed=seed)
+    crashed.run_until_leader(agreed=True)
+    split = crashed.fork()
+    crashed.crash("leader")
+    crashed.run_until_new_leader(agreed=True)
+    assert headline(crashed.trace, 0, crashed.now).startswith("Node 5 crashes")
+    split.isolate("leader")
+    split.run(until=1000)
+    title, total = headline(split.trace, 0, 1000), split.metrics["split_brain_ms"]
+    assert f"for {total:.0f} ms in all" in title or f"from {1000 - total:.0f} ms on" in title

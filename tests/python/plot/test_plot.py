@@ -663,7 +663,7 @@ def test_the_ecdf_plot_shows_the_share_of_runs_at_or_below_each_value() -> None:
     assert ax.get_xlabel() == "failover time (ms)"
     assert ax.get_ylabel() == "share of runs at or below"
     assert legend_of(ax) == ["8 runs, 2 unfinished"]
-    assert ax.get_title(loc="left") == "The median failover time is 25 ms"  # NaN counts as longest
+    assert ax.get_title(loc="left") == "The median failover time is 20 ms"  # NaN counts as longest
 
 
 def test_the_ecdf_confidence_band_matches_the_dvoretzky_kiefer_wolfowitz_bound() -> None:

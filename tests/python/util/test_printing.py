@@ -133,3 +133,12 @@ def test_long_times_are_printed_without_an_exponent() -> None:
     ]
     texts += [result, result.estimate("agreed_ms"), result._repr_html_()]
     assert [str(text) for text in texts if "e+0" in str(text)] == []
+
+
+@pytest.mark.parametrize("agreed", [False, True])
+def test_printed_failovers_explain_a_detection_of_0_ms(agreed: bool) -> None:
+    cluster = el.Cluster(el.Bully(5), seed=1)
+    cluster.crash(cluster.run_until_leader(agreed=agreed))
+    cluster.run_until_leader()
+    assert (cluster.failovers[0].detection_ms > 0) == agreed
+    assert ("agreed=True" in str(cluster.failovers)) != agreed

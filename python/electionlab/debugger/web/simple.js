@@ -531,13 +531,15 @@ export class SimpleView {
             if (bar.textContent !== text) bar.firstChild.textContent = text;
         }
         this.drawOutage(animation.outages.findLast(({ to }) => to <= t + 1e-6));
-        this.renderHint(animation.stateAt(t).cuts.length > 0);
+        const state = animation.stateAt(t);
+        this.renderHint(state.cuts.length > 0,
+            Object.values(state.nodes).some(({ role }) => role === "down"));
     }
 
-    renderHint(isSplit) {
+    renderHint(isSplit, hasCrashed) {
         const { source, side, undone, pausing } = this, replaces = undone.at(-1)?.replaces;
         const hint = String([source.readOnly, source.ruledOut,
-            undone.length > 0, isSplit, Boolean(side), pausing, replaces]);
+            undone.length > 0, isSplit, hasCrashed, Boolean(side), pausing, replaces]);
         if (this.hinted === hint) return;
         this.hinted = hint;
         const link = (name, text, onclick) =>
@@ -549,7 +551,8 @@ export class SimpleView {
             clear(this.hint, link("cancel", "Cancel", () => this.choose(null)));
         } else {
             clear(this.hint,
-                this.suggests("crash") && make("span", { text: "Click a node to crash it." }),
+                this.suggests("crash") && make("span", {
+                    text: `Click a node to crash ${hasCrashed ? "or restart " : ""}it.` }),
                 this.suggests("pause") && link("pause-node", "Pause a node",
                     () => this.enqueue(() => this.beginPause())),
                 isSplit ? link("heal", "Heal the network", () => this.act({ action: "heal" }))
