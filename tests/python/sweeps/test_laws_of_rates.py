@@ -152,8 +152,14 @@ def test_a_wait_the_failovers_record_and_the_diagnosis_agree(protocol: Any, faul
             assert (first.diagnosis.state, first.leader) == ("agreed", new.node), seed
         if seed < 3:
             title = headline(first.trace, lost_ms, first.now)
-            assert f" {new.node} " in f"{title} ".replace(",", " "), (seed, title)
-            if len(first.acting_leaders) > 1:
-                assert "both lead" in title, (seed, title)
+            # Two leaders and a violation matter more than the successor, so a title prefers them.
+            if "both lead" in title or "lead at once" in title:
+                assert first.metrics["split_brain_ms"] or len(first.acting_leaders) > 1, (
+                    seed,
+                    title,
+                )
+            elif not first.violations:
+                assert len(first.acting_leaders) == 1, (seed, title)
+                assert f"node {new.node}" in title, (seed, title)
             if first.diagnosis.cause in ("leader_cut_off", "leader_without_service"):
                 assert first.diagnosis.reason in title, (seed, title)
