@@ -11,6 +11,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
 . dev/cross/windows.sh
+export MPLBACKEND=agg  # the example saves plots, and Tk does not start under Wine
 
 read -r -a pythons <<<"${PYTHONS:-3.10 3.11 3.12 3.13 3.14}"
 staged=$root/build/release/dist  # dist/ is replaced only when every file has passed
