@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import matplotlib as mpl
@@ -19,6 +21,24 @@ COLUMN_IN = 3.4
 #: The Matplotlib id (gid) that marks a legend which belongs below its axes. `fit` moves such
 #: legends into place.
 BELOW = "legend-below"
+#: Matches the names of Matplotlib's settings on which our fixed colours and our layout rely.
+_RELIED_ON = re.compile(
+    r".*color|axes\.(grid.*|axisbelow|prop_cycle)|xtick\.bottom|ytick\.left|lines\.solid_capstyle"
+    r"|figure\.(autolayout|constrained_layout\.use)"
+)
+
+
+@contextlib.contextmanager
+def default_style() -> Iterator[None]:
+    """Sets Matplotlib's default colours and layout, for a figure of our own. The fonts stay."""
+    # `rc_context` would also undo what a backend sets when the first figure loads it, and a
+    # notebook would then show no further figure.
+    before = {name: mpl.rcParams[name] for name in mpl.rcParams if _RELIED_ON.fullmatch(name)}
+    try:
+        mpl.rcParams.update({name: mpl.rcParamsDefault[name] for name in before})
+        yield
+    finally:
+        mpl.rcParams.update(before)
 
 
 class TrueTypeFigure(Figure):
@@ -28,9 +48,13 @@ class TrueTypeFigure(Figure):
     fitted: tuple[str, tuple[float, ...]] | None = None
 
     def savefig(self, *args: Any, **options: Any) -> None:
-        """Saves the figure like `matplotlib.figure.Figure.savefig`, but with TrueType fonts."""
-        with mpl.rc_context({"pdf.fonttype": 42, "ps.fonttype": 42}):
+        """Acts as `matplotlib.figure.Figure.savefig`, with TrueType fonts and our background."""
+        with default_style(), mpl.rc_context({"pdf.fonttype": 42, "ps.fonttype": 42}):
             super().savefig(*args, **options)
+
+    def set_layout_engine(self, layout: Any = None, **options: Any) -> None:
+        """Ignores the style's layout engine, which Matplotlib sets after it has shown a figure."""
+        super().set_layout_engine(layout or "none", **options)
 
 
 def fit(figure: Figure | None, width_in: float | None) -> None:

@@ -11,7 +11,7 @@ from typing import Any, Literal, ParamSpec, TypeVar, cast
 from matplotlib.axes import Axes
 
 from electionlab._util.validation import no_such
-from electionlab.plot.layout import COLUMN_IN, TrueTypeFigure, fit
+from electionlab.plot.layout import COLUMN_IN, TrueTypeFigure, default_style, fit
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -63,8 +63,8 @@ def sized(
 ) -> Callable[P, R]:
     """Decorates a plotting function to apply its ``size`` argument, one of ``allowed``.
 
-    If the function creates a figure, the figure is resized so that nothing is cut off. That
-    also happens when a later plot is added to such a figure.
+    If the function creates a figure, the figure gets `default_style`, and is resized so that
+    nothing is cut off. That also happens when a later plot is added to such a figure.
 
     Raises:
         ValueError: The size is unknown, or both a size and axes are given.
@@ -81,13 +81,17 @@ def sized(
             )
         if (ax := kwargs.get("ax")) is not None:
             size = _size_of(ax)
-        # Leave the size of the user's own figure alone.
+            if size is None and isinstance(getattr(ax, "figure", None), TrueTypeFigure):
+                with default_style():  # the user has resized it, but the background is still ours
+                    return draw(*args, **kwargs)
+        # Leave the user's own figure alone.
         if (ax is not None and size is None) or _current_size.get() is not None:
             return draw(*args, **kwargs)
         token = _current_size.set(size or "screen")
         try:
-            drawn: Any = draw(*args, **kwargs)
-            _fit_figure(drawn if isinstance(drawn, Axes) else drawn[0], size or "screen")
+            with default_style():
+                drawn: Any = draw(*args, **kwargs)
+                _fit_figure(drawn if isinstance(drawn, Axes) else drawn[0], size or "screen")
             return cast("R", drawn)
         finally:
             _current_size.reset(token)

@@ -14,6 +14,7 @@ from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
 
 from electionlab._util.call_errors import explained
+from electionlab.plot.layout import default_style
 
 
 @explained
@@ -36,6 +37,7 @@ def svg(drawing: Axes | Figure) -> str:
     return text[text.index("<svg") :]
 
 
+@default_style()
 def image_html(draw: Callable[[Axes], Any], *, width_in: float, height_in: float, alt: str) -> str:
     """Calls ``draw`` on a temporary figure, and returns the drawing as an HTML image.
 
