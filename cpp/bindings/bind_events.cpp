@@ -34,11 +34,7 @@ py::typing::Union<py::int_, py::str, py::none> label_of(NodeId node, const NodeL
     return to_python(labels.label(node));
 }
 
-std::string ms_text(Instant t) {
-    char text[48];
-    std::snprintf(text, sizeof text, "%.3f", t.to_ms());
-    return text;
-}
+std::string ms_text(Instant t) { return format_number("%.3f", t.to_ms()); }
 
 // Whether two events are equal in every field that Python can read.
 bool same(const BoundEvent& a, const BoundEvent& b) {

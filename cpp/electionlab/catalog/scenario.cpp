@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <limits>
 #include <locale>
 #include <memory>
@@ -513,9 +512,8 @@ class Runner {
     std::string violations() const {
         std::string out;
         for (const Violation& v : cluster_->monitor().violations()) {
-            char at[32];
-            std::snprintf(at, sizeof at, "%.3f ms", v.at.to_ms());
-            out += std::string(at) + ": " + std::string(v.invariant) + " at node " + label(v.node) +
+            const std::string at = format_number("%.3f ms", v.at.to_ms());
+            out += at + ": " + std::string(v.invariant) + " at node " + label(v.node) +
                    (v.other != no_node ? " and node " + label(v.other) : "") + "\n";
         }
         return out.empty() ? "none\n" : out;

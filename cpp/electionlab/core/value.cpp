@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <cstdio>
 
 #include "electionlab/core/errors.h"
 #include "electionlab/core/names.h"
@@ -283,6 +284,13 @@ void Reader::finish() const {
             invalid(name(key), show(value), unknown_name_hint(key, known_));
         }
     }
+}
+
+std::string format_number(const char* format, double number) {
+    std::array<char, 64> text{};
+    std::snprintf(text.data(), text.size(), format, number);
+    std::replace(text.begin(), text.end(), ',', '.');
+    return text.data();
 }
 
 }  // namespace electionlab

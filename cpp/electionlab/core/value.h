@@ -114,4 +114,8 @@ std::string with_fields(const std::string& name, const Value& fields);
 /// Formats a value for an error message. Example results are "3", "'text'" and "[1, 2]".
 std::string show(const Value& value);
 
+/// Formats one number as `printf` does, but with a decimal point in every locale. The format, such
+/// as "%.3f ms", must not contain a comma.
+std::string format_number(const char* format, double number);
+
 }  // namespace electionlab

@@ -224,8 +224,7 @@ std::string Trace::text_of(const TraceRow& row) const {
 }
 
 std::string Trace::line(const TraceRow& row) const {
-    char stamp[64];
-    std::snprintf(stamp, sizeof stamp, "%11.3f ms  ", row.at.to_ms());
+    const std::string stamp = format_number("%11.3f ms  ", row.at.to_ms());
     return stamp + sentence(row);
 }
 
