@@ -196,7 +196,7 @@ for what, call in {
     try:
         call()
     except ModuleNotFoundError as error:
-        said[what] = str(error)
+        said[what] = str(error).splitlines()[0]
 print(json.dumps(said))
 """,
         "-S",
