@@ -109,7 +109,7 @@ class BoundReport {
             [this, callback = progress ? keep(*progress) : py::handle()](const check::Progress& p) {
                 const py::gil_scoped_acquire acquire;
                 if (PyErr_CheckSignals() != 0) {
-                    PyErr_Clear();
+                    failure_.object = py::error_already_set().value();  // what the handler raised
                     by_signal_ = true;
                     return false;
                 }
@@ -141,9 +141,9 @@ class BoundReport {
             try {
                 std::rethrow_exception(failure);
             } catch (py::error_already_set& error) {
-                // Treat a KeyboardInterrupt as Ctrl-C. Python raises that exception if Ctrl-C is
-                // pressed while the progress callback or a predicate is running.
-                by_signal_ = by_signal_ || error.matches(PyExc_KeyboardInterrupt);
+                // A signal's handler may also run inside the progress callback or a predicate.
+                // KeyboardInterrupt and SystemExit are no errors of theirs.
+                by_signal_ = by_signal_ || !error.matches(PyExc_Exception);
                 failure_.object = error.value();
                 // The engine's copy would hide the traceback's frames from the garbage collector.
                 const_cast<std::exception_ptr&>(failure) =

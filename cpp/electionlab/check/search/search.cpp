@@ -332,6 +332,23 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
     };
     std::vector<Member> members(static_cast<std::size_t>(generation));
     std::atomic<const char*> ended_by{nullptr};
+    const auto ends = [&](const char* why) {
+        const char* none = nullptr;
+        ended_by.compare_exchange_strong(none, why);
+    };
+    // Only thread 0 reports, so that the callback runs on the thread that started the search.
+    Progress latest{};
+    const auto report_progress = [&] {
+        latest.seconds = collector.seconds();
+        try {
+            if (ended_by == nullptr && settings.progress && !settings.progress(latest)) {
+                ends("caller");
+            }
+        } catch (...) {
+            collector.result.failure = std::current_exception();
+            ends("caller");
+        }
+    };
     std::int64_t states = 0;
     try {
         for (std::int64_t first = 0; first < settings.runs && !collector.stops();
@@ -344,7 +361,7 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
             }
             limits.states = first_states << doublings;
             const std::int64_t count = std::min(generation, settings.runs - first);
-            thread_pool.run(static_cast<std::size_t>(count), [&](int thread, std::size_t task) {
+            const auto run_member = [&](int thread, std::size_t task) {
                 members[task] = {};
                 if (ended_by != nullptr) {
                     return;
@@ -360,24 +377,15 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                     },
                     [&] {
                         const auto& bounds = space.settings().bounds;
-                        const auto ends = [&](const char* why) {
-                            const char* none = nullptr;
-                            ended_by.compare_exchange_strong(none, why);
-                        };
                         if (bounds.seconds && collector.seconds() >= *bounds.seconds) {
                             ends("seconds");
                         } else if (bounds.memory_bytes &&
                                    search.bytes() * settings.threads >= *bounds.memory_bytes) {
                             ends("memory");
-                        } else if (thread == 0 && ended_by == nullptr && settings.progress &&
-                                   !settings.progress({states + search.states(),
-                                                       collector.result.transitions,
-                                                       search.deepest(), search.waiting(),
-                                                       search.bytes(), collector.seconds()})) {
-                            // The progress callback asked to stop the search. Only thread 0 calls
-                            // the callback, so that it always runs on the thread that started the
-                            // search.
-                            ends("caller");
+                        } else if (thread == 0) {
+                            latest = {states + search.states(), collector.result.transitions,
+                                      search.deepest(), search.waiting(), search.bytes()};
+                            report_progress();
                         }
                         return ended_by == nullptr;
                     });
@@ -387,7 +395,8 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                 member.deepest = search.deepest();
                 member.bytes = search.bytes();
                 member.cut_off = search.cut_off();
-            });
+            };
+            thread_pool.run(static_cast<std::size_t>(count), run_member, report_progress);
             std::int64_t bytes = 0;
             for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i) {
                 const Member& member = members[i];

@@ -2,14 +2,19 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <functional>
 #include <mutex>
+#include <string>
+#include <system_error>
 #include <thread>
 #include <vector>
+
+#include "electionlab/core/errors.h"
 
 namespace electionlab::check {
 
@@ -17,26 +22,28 @@ namespace electionlab::check {
 class ThreadPool {
  public:
     explicit ThreadPool(int threads) {
-        for (int i = 1; i < threads; ++i) {
-            threads_.emplace_back([this, i] { worker_loop(i); });
+        try {
+            for (int i = 1; i < threads; ++i) {
+                threads_.emplace_back([this, i] { worker_loop(i); });
+            }
+        } catch (const std::system_error&) {
+            stop();
+            // Going on with fewer threads would fail later, because their stacks fill the memory.
+            invalid("threads", std::to_string(threads),
+                    "must be fewer, because the system could start only " +
+                        std::to_string(threads_.size() + 1));
         }
     }
     ThreadPool(const ThreadPool&) = delete;
     ThreadPool& operator=(const ThreadPool&) = delete;
-    ~ThreadPool() {
-        {
-            const std::scoped_lock lock(mutex_);
-            stopping_ = true;
-        }
-        wake_.notify_all();
-        for (std::thread& thread : threads_) {
-            thread.join();
-        }
-    }
+    ~ThreadPool() { stop(); }
 
     /// Calls `work(thread, task)` for each task, and waits for all of them. If a task throws, the
-    /// first exception is rethrown after all threads have stopped.
-    void run(std::size_t tasks, const std::function<void(int, std::size_t)>& work) {
+    /// first exception is rethrown after all threads have stopped. The calling thread calls
+    /// `while_waiting` about every 50 ms once it has no task left. That function must not throw.
+    void run(
+        std::size_t tasks, const std::function<void(int, std::size_t)>& work,
+        const std::function<void()>& while_waiting = [] {}) {
         if (threads_.empty() || tasks <= 1) {
             for (std::size_t task = 0; task < tasks; ++task) {
                 work(0, task);
@@ -55,13 +62,28 @@ class ThreadPool {
         wake_.notify_all();
         run_tasks(0);
         std::unique_lock lock(mutex_);
-        done_.wait(lock, [this] { return busy_ == 0; });
+        while (
+            !done_.wait_for(lock, std::chrono::milliseconds(50), [this] { return busy_ == 0; })) {
+            lock.unlock();
+            while_waiting();
+            lock.lock();
+        }
         if (failure_) {
             std::rethrow_exception(failure_);
         }
     }
 
  private:
+    void stop() {
+        {
+            const std::scoped_lock lock(mutex_);
+            stopping_ = true;
+        }
+        wake_.notify_all();
+        for (std::thread& thread : threads_) {
+            thread.join();
+        }
+    }
     void run_tasks(int thread) {
         for (;;) {
             const std::size_t task = next_.fetch_add(1);
