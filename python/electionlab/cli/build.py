@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 import shutil
 import subprocess
@@ -13,6 +12,7 @@ import typer
 
 from electionlab import _core
 from electionlab._util import system
+from electionlab._util.files import replacing
 
 #: The folder that contains the compiled engine. In an installed package, this folder also holds the
 #: C++ headers, the static library and the CMake files that a user's protocol is built with.
@@ -73,31 +73,24 @@ def build(
     if not compiler or shutil.which(compiler[0]) is None:
         raise ValueError(f"--cxx {cxx!r}: there is no such compiler; install g++ or clang++")
     target = output or source.with_suffix(".so")
-    # Compile to a temporary file and rename it afterwards. Overwriting the library in place could
-    # break a process that has already loaded it.
-    temporary = target.with_name(f".{target.name}.{os.getpid()}")
-    result = subprocess.run(
-        [
-            *compiler,
-            "-std=c++20",
-            "-O2",
-            "-Wall",
-            "-Wextra",
-            "-fPIC",
-            "-fvisibility=hidden",
-            "-ffp-contract=off",
-            "-isystem",
-            str(_PACKAGE_FOLDER / "include"),
-            str(source),
-            str(_PACKAGE_FOLDER / "lib/libelectionlab_protocol.a"),
-            "-shared",
-            *system.linker_flags(_PACKAGE_FOLDER / "lib/protocol.map"),
-            "-o",
-            str(temporary),
-        ],
-        check=False,
-    )
-    if result.returncode != 0:
-        raise typer.Exit(1)
-    temporary.replace(target)
+    command = [
+        *compiler,
+        "-std=c++20",
+        "-O2",
+        "-Wall",
+        "-Wextra",
+        "-fPIC",
+        "-fvisibility=hidden",
+        "-ffp-contract=off",
+        "-isystem",
+        str(_PACKAGE_FOLDER / "include"),
+        str(source),
+        str(_PACKAGE_FOLDER / "lib/libelectionlab_protocol.a"),
+        "-shared",
+        *system.linker_flags(_PACKAGE_FOLDER / "lib/protocol.map"),
+    ]
+    # Overwriting the library in place could break a process that has already loaded it.
+    with replacing(target) as part:
+        if subprocess.run([*command, "-o", part], check=False).returncode != 0:
+            raise typer.Exit(1)
     typer.echo(target)

@@ -9,6 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from electionlab._core import __version__
+from electionlab._util.files import write_atomically
 from electionlab._util.text import duration
 from electionlab.classroom.pages import notebooks
 from electionlab.cli.shell import jupyter_commands, program_command, shell_path
@@ -71,7 +72,7 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
     cluster.trace.to_html(out / "election.html", opens_at=cluster.event_count)
     for name, text in (("first.py", SCRIPT.format(seed=seed)), ("first_sweep.py", SWEEP_SCRIPT)):
         if not (out / name).exists():
-            (out / name).write_text(text, encoding="utf-8", newline="\n")
+            write_atomically(out / name, [text])
 
     _print_part(
         "2. The network splits into {1, 2, 3} and {4, 5} while node 5 leads",

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeVar
 import typer
 
 from electionlab._util import system
+from electionlab._util.files import write_atomically
 from electionlab._util.json_data import json_value
 from electionlab._util.progress import partial_result
 from electionlab._util.untrusted import for_spreadsheet, shown
@@ -82,6 +83,8 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
             # A ModuleNotFoundError usually means that an optional dependency is not installed, so
             # it is reported as a usage error, like a ValueError.
             typer.echo(f"error: {shown(error, 5000)}", err=True)
+            for note in getattr(error, "__notes__", ()):
+                print_lines(note, err=True)
             raise typer.Exit(2) from None
 
     return wrapped
@@ -116,11 +119,15 @@ def check_output_files(*, plot: Path | None = None, **others: Path | None) -> No
     if plot is not None and plot.suffix.lower() not in PLOT_SUFFIXES:
         raise ValueError(f"--plot {str(plot)!r}: must end in one of {', '.join(PLOT_SUFFIXES)}")
     for name, path in {"plot": plot, **others}.items():
-        if path is not None and not path.parent.is_dir():
+        if path is None:
+            continue
+        if not path.parent.is_dir():
             raise ValueError(f"--{name} {str(path)!r}: there is no folder {str(path.parent)!r}")
-        if path is not None and path.is_dir():
+        if path.is_dir():
             raise ValueError(f"--{name} {str(path)!r}: must be a file, not a folder")
-        if path is not None and name != "plot" and plot is not None and path == plot:
+        if not os.access(path if path.exists() else path.parent, os.W_OK):
+            raise ValueError(f"--{name} {str(path)!r}: you have no permission to write it")
+        if name != "plot" and path == plot:
             raise ValueError(f"--{name} {str(path)!r}: must differ from the --plot file")
 
 
@@ -139,11 +146,8 @@ def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
 def write_table(path: Path | None, frame: Callable[[], pd.DataFrame]) -> None:
     """Writes the table to the --csv file, if there is one."""
     if path is not None:
-        write_file(
-            "csv",
-            path,
-            lambda to: _for_spreadsheets(frame()).to_csv(to, index=False, lineterminator="\n"),
-        )
+        text = _for_spreadsheets(frame()).to_csv(index=False, lineterminator="\n")
+        write_file("csv", path, lambda to: write_atomically(to, [text]))
 
 
 def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:
@@ -151,10 +155,14 @@ def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:
     return frame.map(lambda cell: for_spreadsheet(cell) if isinstance(cell, str) else cell)
 
 
+def use_headless_backend() -> None:
+    """Keeps Matplotlib from needing a display. Call it before Matplotlib is imported."""
+    os.environ.setdefault("MPLBACKEND", "Agg")
+
+
 def save_plot(draw: Callable[[], Any], path: Path) -> None:
     """Calls ``draw`` to make a plot, and saves the plot to a file without opening a window."""
-    # Use a matplotlib backend that needs no display, because the plot only goes to a file.
-    os.environ.setdefault("MPLBACKEND", "Agg")
+    use_headless_backend()
     from electionlab.plot.saving import save
 
     write_file("plot", path, lambda target: save(draw(), target))

@@ -11,6 +11,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
+from electionlab._util.files import write_atomically
 from electionlab._util.text import aligned, significant
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
 from electionlab._util.validation import no_such, whole_number
@@ -313,7 +314,7 @@ def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
         if actual == text:
             verdict = "holds"
         elif rewrite:
-            file.write_text(actual, encoding="utf-8", newline="\n")
+            write_atomically(file, [actual])
             verdict = "rewritten"
         else:
             differing = True

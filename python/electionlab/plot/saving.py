@@ -9,6 +9,8 @@ import matplotlib.pyplot as plt
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from electionlab._util.files import replacing
+
 
 def save(drawing: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 144.0) -> Path:
     """Writes a figure to a file and closes it.
@@ -35,7 +37,8 @@ def save(drawing: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 1
             raise ValueError(
                 f"path={str(target)!r}: must end in one of {', '.join('.' + k for k in known)}"
             )
-        figure.savefig(target, dpi=dpi)
+        with replacing(target) as part:
+            figure.savefig(part, dpi=dpi)
     finally:
         plt.close(figure)
     return target
