@@ -11,6 +11,7 @@ from hypothesis import HealthCheck, settings
 
 import electionlab as el
 from electionlab._util import system
+from tests.waiting import ctrl_c_raises
 
 #: What a test can ask for with ``@pytest.mark.needs(...)``: whether this system has it, and how the
 #: reason for the skip names it. Linux has everything.
@@ -26,6 +27,7 @@ FAMILIES = {"bully", "ring", "raft", "paxos", "multipaxos", "zab", "zkrecipe", "
 
 # Windows and macOS always have a display, on which Matplotlib would make a window for each figure.
 os.environ["MPLBACKEND"] = "agg"
+os.environ["MATPLOTLIBRC"] = os.devnull  # the tests measure text, so the user's fonts must stay out
 
 # Reproducible, and without a database of its own in the checkout: a failure prints its example.
 settings.register_profile(
@@ -94,3 +96,10 @@ def only_the_catalogue_afterwards() -> Iterator[None]:
     yield
     el.protocols.PROTOCOLS.clear()
     el.protocols.PROTOCOLS.update(known)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _as_in_a_terminal() -> Iterator[None]:
+    """A long call respects an ignored SIGINT, which tests in the background would inherit."""
+    with ctrl_c_raises():
+        yield

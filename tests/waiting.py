@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import re
 import select
@@ -74,10 +75,13 @@ def ctrl_c_after(cpu_s: float) -> Iterator[None]:
                 return
 
     with ctrl_c_raises():
+        # Python discards a KeyboardInterrupt that strikes a callback of the garbage collector.
+        gc.disable()
         thread = threading.Thread(target=press)
         thread.start()
         try:
             yield
         finally:
+            gc.enable()
             ended.set()
             thread.join()

@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "electionlab/core/random.h"
+#include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
 namespace {
@@ -25,6 +26,7 @@ struct SuspicionTracker {
     void run(Instant until) {
         cluster.run(until, std::numeric_limits<std::int64_t>::max(), StopWhen::never,
                     [this](const Event&) {
+                        Watchdog::poll();
                         if (suspects_now() != suspects) {
                             change();
                         }

@@ -190,15 +190,20 @@ std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable
                               std::atomic<std::int64_t>& finished) {
     cancelled_ = &cancelled;
     std::int64_t unreported = 0, done = 0;
-    while (done < count && run_trial(static_cast<std::uint64_t>(first + done), table,
-                                     static_cast<std::size_t>(offset + done))) {
-        ++done;
-        if (++unreported == 64 || simulation_.steps() > slice) {
-            finished.fetch_add(std::exchange(unreported, 0), std::memory_order_relaxed);
-            if (cancelled.load(std::memory_order_relaxed)) {
-                break;
+    try {
+        while (done < count && run_trial(static_cast<std::uint64_t>(first + done), table,
+                                         static_cast<std::size_t>(offset + done))) {
+            ++done;
+            if (++unreported == 64 || simulation_.steps() > slice) {
+                finished.fetch_add(std::exchange(unreported, 0), std::memory_order_relaxed);
+                if (cancelled.load(std::memory_order_relaxed)) {
+                    break;
+                }
             }
         }
+    } catch (...) {
+        finished += unreported;  // so that the caller can tell which trial has thrown
+        throw;
     }
     finished.fetch_add(unreported, std::memory_order_relaxed);
     return done;

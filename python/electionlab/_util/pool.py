@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import ctypes
 import math
 import queue
 import threading
 import time
-from collections.abc import Callable
-from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor, wait
 from typing import Any, Generic, TypeVar
 
 from electionlab import _core
@@ -19,6 +21,10 @@ Tag = TypeVar("Tag")
 MAX_RETRIES = 8
 #: How often a Dask scheduler is asked for its workers, in seconds.
 RECOUNT_S = 0.25
+#: The longest single wait for a job, in seconds. On Windows, Ctrl-C does not end a wait.
+POLL_S = 0.01
+#: How long a job may go on after its pool was closed, in seconds.
+GRACE_S = 0.5
 
 
 class Pool(Generic[Tag]):
@@ -52,7 +58,10 @@ class Pool(Generic[Tag]):
         self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
         self.stopping = threading.Event()
         self._is_closed = False
-        self._finished: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
+        self._working_threads: set[int] = set()
+        self._threads_lock = threading.Lock()
+        # Before Python 3.13, a SimpleQueue may ignore its timeout after a signal, and wait forever.
+        self._finished: queue.Queue[Future[Any]] = queue.Queue()
         self._in_flight: dict[Future[Any], tuple[Tag, tuple[Any, ...], int]] = {}
         self._executor: Executor = executor
         if self.is_local:
@@ -83,9 +92,36 @@ class Pool(Generic[Tag]):
     def submit(self, tag: Tag, function: Callable[..., Any], *args: Any) -> None:
         """Submits ``function(*args)``. The tag stays in this process, and `next` returns it."""
         call = (function, *args)
-        if self.is_local:
-            call = (_core.run_watched, lambda: function(*args), self._abort_if_closed)
-        self._submit(tag, call, 0)
+        self._submit(tag, (self._run_until_closed, *call) if self.shares_memory else call, 0)
+
+    def map(
+        self: Pool[object],
+        function: Callable[..., Any],
+        *columns: Iterable[Any],
+        while_waiting: Callable[[int], object] = lambda _: None,
+    ) -> Iterator[Any]:
+        """Acts as the built-in ``map``. ``while_waiting`` gets the number of results so far."""
+        rows = {object(): row for row in zip(*columns, strict=True)}
+        for tag, row in rows.items():
+            self.submit(tag, function, *row)
+        ended: dict[object, Future[Any]] = {}
+        for count, tag in enumerate(rows):
+            while tag not in ended:
+                if job := self.next(POLL_S):
+                    ended.update([job])
+                else:
+                    while_waiting(count)
+            yield ended.pop(tag).result()
+
+    def _run_until_closed(self, function: Callable[..., Any], *args: Any) -> Any:
+        try:
+            with self._threads_lock:
+                self._abort_if_closed()
+                self._working_threads.add(threading.get_ident())
+            return _core.run_watched(lambda: function(*args), self._abort_if_closed)
+        finally:
+            with self._threads_lock:
+                self._working_threads.discard(threading.get_ident())
 
     def _abort_if_closed(self) -> None:
         if self._is_closed:
@@ -123,8 +159,25 @@ class Pool(Generic[Tag]):
                 del self._in_flight[future]
 
     def close(self) -> None:
-        """Stops without waiting. Local jobs are aborted when they next run the engine."""
-        self._is_closed = True
+        """Stops without waiting, and aborts the jobs that run in this process."""
+        with self._threads_lock:
+            self._is_closed = True
         self.stop()
         if self.is_local:
             self._executor.shutdown(wait=False, cancel_futures=True)
+        if self._working_threads:
+            with contextlib.suppress(RuntimeError):  # the system has no more threads
+                threading.Thread(target=self._abort_python_loops).start()
+
+    def _abort_python_loops(self) -> None:
+        """Raises SystemExit in the jobs that do not end, such as a user's endless loop.
+
+        The engine's loops notice that the pool is closed, but Python has no other way to end a
+        thread, and would wait for it at exit.
+        """
+        wait(self._in_flight, GRACE_S)
+        with self._threads_lock:
+            for thread in self._working_threads:
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(
+                    ctypes.c_ulong(thread), ctypes.py_object(SystemExit)
+                )

@@ -213,7 +213,8 @@ def deferred_ctrl_c() -> Iterator[Callable[[], bool]]:
     """Delays the ``KeyboardInterrupt`` of a first Ctrl-C until the block ends.
 
     It yields a function that tells whether Ctrl-C was pressed, so that the block can end in good
-    order. A second Ctrl-C raises at once. Only the main thread receives signals.
+    order. A second Ctrl-C raises at once. Only the main thread receives signals. If the program
+    handles or ignores SIGINT itself, nothing is changed.
     """
     pressed = False
 
@@ -224,8 +225,8 @@ def deferred_ctrl_c() -> Iterator[Callable[[], bool]]:
         pressed = True
 
     before = signal.getsignal(signal.SIGINT)
-    # A handler that C code has installed is None, and could not be restored.
-    if before is None or threading.current_thread() is not threading.main_thread():
+    is_main = threading.current_thread() is threading.main_thread()
+    if before is not signal.default_int_handler or not is_main:
         yield lambda: False
         return
     signal.signal(signal.SIGINT, press)

@@ -48,6 +48,14 @@ def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") 
     return f"{must_be} {', '.join(names) or 'none'}"
 
 
+def add_note(error: Exception, note: str) -> None:
+    """Adds a line to what the traceback says about an error, and keeps the error's type."""
+    if sys.version_info >= (3, 11):
+        error.add_note(note)
+    else:
+        error.args = (f"{error}\n{note}", *error.args[1:])
+
+
 def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -> ValueError:
     """Builds the ValueError for an unknown name, with a suggestion and the valid names."""
     return ValueError(f"{name}={value!r}: {meant(value, known)}{more}")

@@ -24,6 +24,7 @@ from typing import Annotated, Any, get_args
 import typer
 from typer.models import OptionInfo
 
+from electionlab._util import system
 from electionlab._util.text import significant
 from electionlab._util.type_hints import accepted_types
 from electionlab.cli.arguments import (
@@ -35,6 +36,7 @@ from electionlab.cli.arguments import (
     probability,
 )
 from electionlab.cli.output import reports_errors
+from electionlab.cli.shell import program_command
 from electionlab.delays import Delay
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.protocols.presets import presets
@@ -239,6 +241,19 @@ def refuse_options(context: typer.Context, target: str, *refused: str | Heading)
     if given:
         takes = f"only {', '.join(allowed)}" if allowed else "no options"
         raise ValueError(f"{given[0]}: does not apply to {target}, which takes {takes}")
+
+
+def command_line(context: typer.Context) -> str:
+    """Returns the running command with its arguments, as the user can type it again."""
+    words = [context.info_name]
+    for parameter in context.command.params:
+        source = context.get_parameter_source(name := parameter.name or "")
+        if source is None or source.name != "COMMANDLINE":
+            continue
+        flag = parameter.opts[:1] if parameter.param_type_name == "option" else []
+        for value in context.params[name] if parameter.multiple else [context.params[name]]:
+            words += flag if value is True else [*flag, value]
+    return " ".join([program_command("electionlab"), *(system.shell_word(str(w)) for w in words)])
 
 
 def command(function: Callable[..., None]) -> Callable[..., None]:

@@ -20,13 +20,13 @@ import numpy.typing as npt
 from electionlab._core import trial_totals
 from electionlab._util.pool import Pool
 from electionlab._util.seeds import run_seed
-from electionlab._util.validation import no_such
+from electionlab._util.validation import add_note, no_such
 from electionlab.cluster.cluster import Cluster
 from electionlab.experiments import function_name
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import loaded_class
 from electionlab.sweeps.leader_columns import LEADER_COLUMNS, to_id
-from electionlab.sweeps.points import Point, Work
+from electionlab.sweeps.points import Point, Work, at_text
 
 Columns = dict[str, npt.NDArray[Any]]
 
@@ -48,9 +48,8 @@ SHORT_S, LONG_S = 0.04, 0.4
 #: far.
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
-#: A sweep checks for Ctrl-C every POLL_S seconds. After Ctrl-C, it waits up to LAST_S seconds for
-#: the trials that are still running.
-POLL_S, LAST_S = 0.01, 0.06
+#: After Ctrl-C, a sweep waits up to this many seconds for the trials that are still running.
+LAST_S = 0.06
 
 
 def run_custom_trial(work: Work, given: Cluster | int) -> dict[str, Any]:
@@ -84,7 +83,7 @@ def run_custom_trial(work: Work, given: Cluster | int) -> dict[str, Any]:
 
 
 def _run_custom(
-    work: Work, seed: int, first: int, trials: int, keep_going: Callable[[int], bool] | None
+    work: Work, seed: int, first: int, trials: int, keep_going: Callable[[int], bool]
 ) -> Columns:
     """Runs consecutive trials with the user's function, and returns their metrics as columns.
 
@@ -101,7 +100,7 @@ def _run_custom(
                 f"custom: returned {', '.join(rows[-1])} in trial {trial}, and "
                 f"{', '.join(rows[0])} before; must be the same metrics every time"
             )
-        if keep_going is not None and not keep_going(len(rows)):
+        if not keep_going(len(rows)):
             break
     return {
         name: np.array(
@@ -118,11 +117,13 @@ def run_chunk(
     first: int,
     trials: int,
     metrics: tuple[str, ...] | None,
-    keep_going: Callable[[int], bool] | None = None,
+    where: str = "",
+    is_stopped: Callable[[], bool] = lambda: False,
 ) -> tuple[Columns, float]:
     """Runs a range of trials that share the same parameter values.
 
-    Executors call this function, possibly in another process.
+    Executors call this function, possibly in another process. An error in a trial gets a note
+    with the number of the trial and with ``where``, which names the point.
 
     Returns:
         The requested columns for the finished trials, and the elapsed time in seconds.
@@ -130,10 +131,28 @@ def run_chunk(
     started = time.perf_counter()
     if work.library:
         loaded_class(str(work.protocol), work.library)
-    if work.function is not None:
-        table = _run_custom(work, seed, first, trials, keep_going)
-    else:
-        table = work.run(seed, first, trials, keep_going)
+    trial = first
+
+    def keep_going(finished: int) -> bool:
+        nonlocal trial
+        trial = first + finished
+        return not is_stopped()
+
+    try:
+        if work.function is not None:
+            table = _run_custom(work, seed, first, trials, keep_going)
+        else:
+            table = work.run(seed, first, trials, keep_going)
+    except Exception as error:
+        if work.function is not None and work.driven is None:  # `for_each_seed`, which is no sweep
+            add_note(error, f"This happened with seed={run_seed({'seed': seed, 'trial': trial})}.")
+        elif trials:
+            add_note(
+                error,
+                f"This happened in trial {trial}{where}. To run only that trial, sweep with "
+                f"first_trial={trial} and trials=1.",
+            )
+        raise
     if metrics is not None:
         for name in metrics:
             if name not in table:
@@ -252,10 +271,10 @@ class Runner:
 
     def submit(self, progress: Progress, first: int, count: int) -> None:
         """Submits ``count`` trials, starting with trial number ``first``, as one batch."""
-        work = progress.point.work
-        args: list[Any] = [work, progress.point.seed, first, count, self.metrics]
-        if self.pool.is_local:
-            args.append(lambda _: not self.pool.stopping.is_set())
+        point = progress.point
+        args: list[Any] = [point.work, point.seed, first, count, self.metrics, at_text(point)]
+        if self.pool.shares_memory:
+            args.append(self.pool.stopping.is_set)
         self.pool.submit((progress, first, count), run_chunk, *args)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:

@@ -9,7 +9,6 @@ import dataclasses
 import functools
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent import futures
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +18,7 @@ from electionlab import _core
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
+from electionlab._util.pool import Pool
 from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c
 from electionlab._util.text import significant
 from electionlab._util.validation import (
@@ -40,7 +40,6 @@ from electionlab.model.timeout_policy import watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
 from electionlab.sweeps import intervals
-from electionlab.sweeps.chunks import POLL_S
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.points import Base, Point, make_points
 from electionlab.sweeps.rare_causes import missed_causes
@@ -415,20 +414,18 @@ def _splitter(
     def run(
         levels_ms: list[float], numbers: range, on_progress: Callable[[int], object]
     ) -> list[_Repetition]:
-        running = [pool.submit(repeat, levels_ms, number) for number in numbers]
-        for finished, future in enumerate(running):
-            while not futures.wait([future], POLL_S).done:
-                on_progress(finished)
-            future.result()
-        on_progress(len(running))
-        return [future.result() for future in running]
+        found = list(
+            pool.map(functools.partial(repeat, levels_ms), numbers, while_waiting=on_progress)
+        )
+        on_progress(len(found))
+        return found
 
-    pool = futures.ThreadPoolExecutor(threads)
+    pool = Pool[object](None, threads)
     try:
         yield run
     finally:
         stop.set()
-        pool.shutdown(cancel_futures=True)
+        pool.close()
 
 
 def _shares_by_level(done: Sequence[_Repetition], particles: int) -> Any:

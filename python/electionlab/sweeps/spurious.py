@@ -6,19 +6,18 @@ This module adds them, checks the sum against a count, and says what the result 
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import math
 import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent import futures
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, TypeVar
 
-from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
+from electionlab._util.pool import Pool
 from electionlab._util.progress import count_progress, keep_on_ctrl_c, show_status
 from electionlab._util.text import compact, duration, listed, wrapped
 from electionlab._util.validation import (
@@ -38,7 +37,6 @@ from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
 from electionlab.sweeps import intervals, silences
-from electionlab.sweeps.chunks import POLL_S
 from electionlab.sweeps.deadlines import MONTH_MS, NEGLIGIBLE
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.plot_text import describe_target
@@ -316,33 +314,30 @@ def estimate_rate(
     """Does the work of `spurious_elections`, but leaves it to the caller to show the warning."""
     if isinstance(idle.protocol, UserProtocol):
         threads = 1  # Python runs one handler at a time.
-    job = job or Job()
     faults = faults_of(idle)
-    with ThreadPoolExecutor(system.usable_threads(threads)) as pool:
+    with contextlib.ExitStack() as cleanup:
+        pool = cleanup.enter_context(contextlib.closing(Pool[object](None, threads)))
+        if job is None:
+            job = Job()
+            cleanup.callback(job.stop.set)
+
+        def show_trials(_: int) -> None:
+            show_status(f"{job.trials:,} trials")
 
         def parallel_map(function: Callable[..., Any], *columns: Any) -> list[Any]:
-            tasks = [pool.submit(function, *row) for row in zip(*columns, strict=True)]
-            # On Windows, Ctrl-C does not end a wait that has no timeout.
-            while futures.wait(tasks, timeout=POLL_S).not_done:
-                show_status(f"{job.trials:,} trials")
-            return [task.result() for task in tasks]
+            return list(pool.map(function, *columns, while_waiting=show_trials))
 
-        try:
-            idle = idle.warmed_up(silences.usual_leaders(idle)[0])
-            samplers = _samplers(idle, parallel_map, job)
-            terms = silences.terms_of(idle, len(samplers))
-            if faults:
-                causes = _causes(faults, samplers, terms, effort)
-                total = _total(causes, faults, samplers, terms, effort)
-            else:
-                total = silences.network_rate(samplers, effort)
-                causes = {_network_cause(total, samplers, effort): total}
-            rate = _with_cold_starts(Rate(**vars(total), causes=causes), samplers[0])
-            rate = _with_tails(rate, faults, samplers, terms, effort)
-        except KeyboardInterrupt:
-            job.stop.set()
-            pool.shutdown(cancel_futures=True)
-            raise
+        idle = idle.warmed_up(silences.usual_leaders(idle)[0])
+        samplers = _samplers(idle, parallel_map, job)
+        terms = silences.terms_of(idle, len(samplers))
+        if faults:
+            causes = _causes(faults, samplers, terms, effort)
+            total = _total(causes, faults, samplers, terms, effort)
+        else:
+            total = silences.network_rate(samplers, effort)
+            causes = {_network_cause(total, samplers, effort): total}
+        rate = _with_cold_starts(Rate(**vars(total), causes=causes), samplers[0])
+        rate = _with_tails(rate, faults, samplers, terms, effort)
     # The model of TCP bears on a rate if its error could change the sum, or reach the limit.
     by_loss = sum(causes[name].high for name in (LOSS, LOSS_AND_DELAYS) if name in causes)
     loss_matters = 10 * by_loss >= max(rate.high, effort.limit or effort.negligible)

@@ -14,8 +14,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from electionlab._core import trial_metrics
 from electionlab._util.call_errors import explained
-from electionlab._util.pool import Pool
+from electionlab._util.pool import POLL_S, Pool
 from electionlab._util.progress import (
     CountCallback,
     count_progress,
@@ -49,7 +50,6 @@ from electionlab.sweeps.choice import (
     choose,
     verdict,
 )
-from electionlab.sweeps.chunks import POLL_S
 from electionlab.sweeps.estimates import (
     Estimate,
     Statistic,
@@ -169,6 +169,11 @@ def tradeoff(
         raise ValueError(f"statistic={statistic!r}: must give a time, as 'p99' or 'mean' does")
     if metric is not None and not (isinstance(metric, str) and metric.endswith("_ms")):
         raise ValueError(f"metric={metric!r}: must name a time, such as 'elected_ms'")
+    # Only a custom experiment can have other metrics, and its first trial has to show them.
+    offered = trial_metrics if experiment is None else getattr(experiment, "metrics", None)
+    over = points_of(over or [{}])
+    if metric and offered and metric not in offered and "experiment" not in over[0]:
+        raise no_such("metric", metric, offered)
     if count_events is not None:
         count_events = whole_number("count_events", count_events, 0, silences.MAX_COUNT_EVENTS)
     if max_trials is not None:
@@ -255,9 +260,8 @@ class _Search:
     refined: set[int] = dataclasses.field(default_factory=set)
     finished: int = 0
 
-    def start(self, run_sweep: Callable[..., Sweep], over: Any) -> None:
+    def start(self, run_sweep: Callable[..., Sweep], values: Sequence[Any]) -> None:
         """Estimates the failovers of all points."""
-        values = points_of(over or [{}])
         self.sweep = self._run(run_sweep, values, later=len(values))
         self.failovers = [self._failover(point) for point in range(len(values))]
         if all(math.isnan(one.value) for one in self.failovers):

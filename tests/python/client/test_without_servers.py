@@ -54,6 +54,7 @@ except UnavailableError:
     added, loaded = (set(line.split()) for line in output.splitlines())
     assert not loaded & {"electionlab._core", "numpy", "kazoo"}
     others = {name for name in added if name.partition(".")[0] not in sys.stdlib_module_names}
+    others.discard("_missing_stdlib_info")  # part of Python 3.15, but not in that list
     assert {".".join(name.split(".")[:2]) for name in others} == {"electionlab.client"}
 
 

@@ -7,12 +7,14 @@ random time, and each new process resumes from the journal of the previous one.
 
 from __future__ import annotations
 
+import multiprocessing
 import os
 import random
 import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -256,3 +258,13 @@ def test_a_journal_can_be_resumed_with_more_or_fewer_points(tmp_path: Path) -> N
     assert larger.digest == run(over={"nodes": [3, 5]}).digest
     assert path.stat().st_size > size
     assert run(save=path, resume=True, **small).digest == run(**small).digest
+
+
+@pytest.mark.needs("linux")
+def test_forked_workers_do_not_keep_the_lock(tmp_path: Path) -> None:
+    with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+        for trials in (10, 20):
+            result = el.sweep(
+                el.Raft(3), trials=trials, executor=pool, save=tmp_path / "j", resume=True
+            )
+            assert result.trials == (trials,)

@@ -18,7 +18,7 @@ import random
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -26,7 +26,9 @@ from typing import Any, NamedTuple
 from electionlab._core import run_scenario
 from electionlab._util import system
 from electionlab._util.call_errors import explained
+from electionlab._util.files import write_atomically
 from electionlab._util.labels import Label
+from electionlab._util.pool import Pool
 from electionlab._util.progress import CountCallback, count_progress, keep_on_ctrl_c, show_status
 from electionlab._util.validation import (
     path_of,
@@ -304,7 +306,7 @@ class Failure:
         if self._needs_code:
             self.cluster.trace.save(folder / f"{name}.jsonl")
         else:
-            (folder / f"{name}.scenario").write_text(self.scenario, encoding="utf-8", newline="\n")
+            write_atomically(folder / f"{name}.scenario", [self.scenario])
 
 
 def _format_entries(given: Mapping[str, Any]) -> str:
@@ -440,7 +442,10 @@ def _play_schedules(
             runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited
         )
 
-    with keep_on_ctrl_c(lambda: so_far() if runs else None), ThreadPoolExecutor(threads) as pool:
+    with (
+        keep_on_ctrl_c(lambda: so_far() if runs else None),
+        closing(Pool[object](None, threads)) as pool,
+    ):
         apply: Any = pool.map if threads > 1 else map
         while (injected := _count_faults(faults)) < wanted:
             if not injected and runs >= MAX_BATCH * each:
@@ -518,6 +523,10 @@ def soak(
     if isinstance(protocols[0], UserProtocol):
         threads = 1
     folder = None if save is None else Path(path_of("save", save))
+    if folder is not None:
+        nearest = next(path for path in (folder, *folder.parents) if path.exists())
+        if not nearest.is_dir() or not os.access(nearest, os.W_OK):
+            raise ValueError(f"save={str(folder)!r}: must be a folder that can be written")
     schedules = _schedules(
         protocols,
         kinds,
