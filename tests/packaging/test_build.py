@@ -17,6 +17,7 @@ import pybind11
 import pytest
 from packaging.requirements import Requirement
 
+from electionlab import _core
 from electionlab.cli.sweep import read_toml
 from tests.support import ROOT
 
@@ -102,6 +103,23 @@ def test_warnings_are_errors_only_for_ci_and_contributors(
 def test_every_package_that_the_scripts_install_is_pinned() -> None:
     project = read_toml(ROOT / "pyproject.toml")
     lists = [project["project"]["dependencies"], *project["dependency-groups"].values()]
+    lists.append(project["build-system"]["requires"])
     names = {Requirement(item).name for items in lists for item in items if isinstance(item, str)}
     pins = (ROOT / "dev/constraints.txt").read_text(encoding="utf-8")
     assert names - set(re.findall(r"(?m)^([\w-]+)==", pins)) == set()
+
+
+def test_square_brackets_in_the_path_are_refused(tmp_path: Path) -> None:
+    (folder := tmp_path / "CS [2026]").mkdir()
+    shutil.copy(ROOT / "CMakeLists.txt", folder)
+    done = subprocess.run([program("cmake"), "-B", "b"], cwd=folder, capture_output=True, text=True)
+    assert "brackets." in done.stderr
+
+
+@pytest.mark.needs("linux")
+def test_the_module_is_stripped_and_neither_needs_nor_exports_the_cpp_runtime() -> None:
+    listing = subprocess.check_output(["objdump", "-phT", _core.__file__], text=True)
+    assert "GLIBCXX" not in listing
+    assert "__cxa_throw" not in listing
+    assert "libgcc_s.so" in listing
+    assert "no symbols" in subprocess.check_output(["objdump", "-t", _core.__file__], text=True)

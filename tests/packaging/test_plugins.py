@@ -471,3 +471,41 @@ def test_cmake_builds_a_plugin_in_three_lines(tmp_path: Path) -> None:
         subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
     done = electionlab("--load", tmp_path / "build/liblowest.so", "run", "lowest", "-q")
     assert done.returncode == 0, done.stderr
+
+
+THROWING = """
+import importlib, re, sys, pytest
+for name in sys.argv[2:]:
+    importlib.import_module(name)
+import electionlab as el, numpy, pyarrow
+lowest = el.protocols.load_protocol(sys.argv[1])
+for _ in range(3):
+    with pytest.raises(ValueError, match="must be above 0"):
+        lowest(5, leader_timeout_ms=0)
+    with pytest.raises(el.checker.CheckError, match="planted"):
+        el.check(lowest(2), "one_leader_at_a_time", threads=2, bounds=el.checker.Bounds(crashes=1))
+    with pytest.raises(pyarrow.ArrowInvalid, match="Integer value 300 not in range"):
+        pyarrow.array(numpy.array([300])).cast("int8")
+    # The node restarts in few trials, so the error strikes in the middle of a batch.
+    crash = el.actions.crash(2, restart_after_ms=1)
+    how = {"experiment": el.experiments.schedule([((0, 50_000), crash)], horizon_ms=500), "threads": 1}
+    with pytest.raises(IndexError, match="planted") as caught:
+        el.sweep(lowest(3), **how)
+    trial = int(re.search(r"in trial (\\d+)", caught.exconly())[1])
+    el.sweep(lowest(3), trials=trial, **how)
+    with pytest.raises(IndexError, match="planted"):
+        el.sweep(lowest(3), first_trial=trial, trials=1, **how)
+"""
+
+
+@pytest.mark.parametrize("compiler", ["g++", CLANG])
+def test_exceptions_of_a_plugin_reach_python_although_the_module_has_its_own_runtime(
+    tmp_path: Path, compiler: str
+) -> None:
+    planted = (
+        'on_restart(State&, const Context&, Effects&) { throw std::out_of_range("planted"); } '
+        "static void unused"
+    )
+    library = build(tmp_path, compiler, on_restart=planted)
+    for order in (["numpy", "pyarrow"], ["electionlab._core"]):
+        subprocess.run([sys.executable, "-c", THROWING, library, *order], check=True)
