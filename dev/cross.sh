@@ -4,6 +4,9 @@
 
 tools=$root/build/tools
 wheels=$root/build/wheels
+# The versions that pyproject.toml lists among its classifiers.
+all_pythons=($(sed -n 's/.*:: Python :: \(3\.[0-9]*\)".*/\1/p' pyproject.toml))
+oldest_python=${all_pythons[0]} newest_python=${all_pythons[${#all_pythons[@]} - 1]}
 
 # conda_environment NAME PLATFORM SPEC...: installs packages of conda-forge into build/tools/NAME.
 conda_environment() {

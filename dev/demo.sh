@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Takes a newcomer from a fresh clone to the demo. `usage` below has the details.
 users_folder=$PWD users_path=$PATH  # setup.sh changes both
+[ "${BASH##*/}" = bash ] || exec bash "$0" "$@"  # if it was started with sh
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 
 usage="usage: bash dev/demo.sh [--out DIR] [options of 'electionlab demo', such as --seed 3]
@@ -26,7 +27,7 @@ write_page() (cd "$users_folder" && "$1" -I -S -B "$root/dev/demo_page.py" "$out
 if [ -n "$(find_python)" ]; then
     write_page "$(find_python)"
 elif ! write_page python3 2>/dev/null; then  # a Mac's own Python 3.9 is enough for the page
-    setup_system
+    locked setup_system
     write_page "$venv/bin/python"
 fi
 

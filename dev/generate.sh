@@ -4,6 +4,7 @@
 #   dev/generate.sh        the type stubs, the C++ setters, the scenarios, the tables in docs/
 #                          and the run on the first page of dev/demo.sh
 #   dev/generate.sh wasm   the WebAssembly engine of the saved pages
+[ "${BASH##*/}" = bash ] || exec bash "$0" "$@"  # if it was started with sh
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 
 has_venv || fail "first run: bash dev/setup.sh --edit"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Builds and runs the C++ tests of the protocols that you name: bash dev/protocol.sh bully zab
+[ "${BASH##*/}" = bash ] || exec bash "$0" "$@"  # if it was started with sh
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 
 [ $# -gt 0 ] || fail "name a protocol: bash dev/protocol.sh bully"

@@ -8,12 +8,13 @@
 #
 # It runs on x86-64 Linux, and needs micromamba or conda. docs/internals/releasing.md has the other
 # steps of a release.
+[ "${BASH##*/}" = bash ] || exec bash "$0" "$@"  # if it was started with sh
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
 . dev/cross/windows.sh
 export MPLBACKEND=agg  # the example saves plots, and Tk does not start under Wine
 
-read -r -a pythons <<<"${PYTHONS:-3.10 3.11 3.12 3.13 3.14}"
+read -r -a pythons <<<"${PYTHONS:-${all_pythons[*]}}"
 staged=$root/build/release/dist  # dist/ is replaced only when every file has passed
 empty=$root/build/release/environment
 example=dev/cross/readme_example.py

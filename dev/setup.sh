@@ -10,6 +10,7 @@
 #
 # Bash cannot run a script with Windows line endings, except for lines that end in a comment. So
 # every line up to this repair does, also in the scripts that source this file.
+[ "${BASH##*/}" = bash ] || exec bash "$0" "$@"  # if it was started with sh
 if grep -q $'\r' "${BASH_SOURCE[0]}"; then #
     echo "== changing the line endings of the scripts in dev/ from CR LF to LF" #
     find "$(dirname "${BASH_SOURCE[0]}")" -name '*.sh' -exec perl -pi -e 's/\r$//' {} + #
@@ -19,10 +20,10 @@ fi #
 
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 venv=$root/.venv
 cd "$root"
-export PIP_DISABLE_PIP_VERSION_CHECK=1
+export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_USER=0
 logs=$root/build/logs
 debian=$root/build/debian
 export PATH="$venv/bin:$root/build/conda/bin:$PATH:$debian/usr/bin"
@@ -51,6 +52,18 @@ MINGW* | MSYS* | CYGWIN*)
         "a wheel with pip as docs/guides/installation.md describes."
     ;;
 esac
+[[ $root != *[][:\;\$\"\`\\]* ]] ||
+    fail "cannot build in $root. Move or rename it, so that its path has none of" '[ ] : ; $ " ` \'
+
+# locked COMMAND...: waits until no other script installs or builds in this clone. A Mac lacks flock.
+locked() {
+    mkdir -p "$logs"
+    {
+        ! command -v flock >/dev/null || flock -n 9 ||
+            { say "waiting for another script in this folder" && flock 9; } || true
+        "$@" 9>&-
+    } 9>"$logs/lock"
+}
 
 # need_linux WHAT: ends the script on a Mac.
 need_linux() {
@@ -103,7 +116,7 @@ is_python() {
 # Prints the first Python that is new enough, or nothing.
 find_python() {
     local candidate
-    for candidate in ${PYTHON:-} python3 python3.14 python3.13 python3.12 python3.11 python3.10; do
+    for candidate in "${PYTHON:-python3}" python3 python3.{15..10}; do
         if is_python "$candidate"; then
             "$candidate" -c 'import sys; print(sys.executable)'
             return
@@ -137,31 +150,48 @@ find_cxx() { first_cxx20 ${CXX:-} g++ g++-{14,13,12,11} c++ clang++ clang++-{19,
 
 has_venv() { is_python "$venv/bin/python" && "$venv/bin/python" -m pip --version >/dev/null 2>&1; }
 
-# make_venv PYTHON: true if .venv has a working pip afterwards. Debian splits ensurepip off; an
-# installed pip or virtualenv does as well.
-make_venv() {
-    rm -rf "$venv"
-    if "$1" -c 'import ensurepip, venv' 2>/dev/null; then
-        "$1" -m venv "$venv" >/dev/null || true
-    elif "$1" -m virtualenv --version >/dev/null 2>&1; then
-        "$1" -m virtualenv -q "$venv" || true
-    elif "$1" -m pip --version >/dev/null 2>&1; then
-        "$1" -m venv --without-pip "$venv" 2>/dev/null &&
-            "$1" -m pip -q --python "$venv/bin/python" install pip 2>/dev/null || true
+# Prints why the existing .venv cannot be used, or nothing.
+venv_problem() {
+    local base='import sys; print(sys.base_prefix, sys.version)'
+    if ! is_python "$venv/bin/python"; then
+        echo "has no working Python 3.10 or newer"
+    elif [ ! -d "$venv/conda-meta" ] && ! (. "$venv/bin/activate" && [ "$VIRTUAL_ENV" -ef "$venv" ]); then
+        echo "was made in another folder, or is incomplete"
+    elif is_python "${PYTHON:-}" && [ "$("$PYTHON" -c "$base")" != "$(python -c "$base")" ]; then
+        echo "has another Python than PYTHON=$PYTHON"
     fi
+} 2>/dev/null
+
+# make_venv PYTHON: adds what .venv lacks, and is true if it has a working pip afterwards. Debian
+# splits ensurepip off; an installed pip or virtualenv does as well.
+make_venv() {
+    rm -f "$venv"/.done-*  # whatever has removed pip, such as `uv sync`, has removed more
+    {
+        [ -e "$venv" ] || "$1" -m venv --without-pip "$venv"
+        "$venv/bin/python" -m ensurepip --default-pip || "$1" -m virtualenv "$venv" ||
+            "$1" -m pip --python "$venv/bin/python" install pip
+    } >"$logs/venv.log" 2>&1
     has_venv
 }
 
 # What apt has to bring, asked for in one go: Python, its headers and venv, and a compiler.
 setup_system() {
-    local python version missing=()
-    if has_venv; then python=$venv/bin/python; else python=$(find_python); fi
+    local python version problem old missing=()
+    mkdir -p "$logs"
+    if [ -e "$venv" ] && problem=$(venv_problem) && [ -n "$problem" ]; then
+        old=.venv-old-$(date +%Y%m%d-%H%M%S)
+        say ".venv $problem. It is kept as $old, and the new one lacks the packages that you added."
+        mv "$venv" "$old" && hash -r
+    fi
+    # CMake remembers the paths of the clone and of Python.
+    [ -e "$venv" ] || rm -f build/*/{,_deps/*/}CMakeCache.txt
+    python=$(find_python)
     if [ -z "$python" ]; then
         missing+=(python3 python3-venv python3-dev)
     else
         version=$("$python" -c 'import sys; print("python%d.%d" % sys.version_info[:2])')
-        if [ "$python" != "$venv/bin/python" ]; then
-            say "making .venv with $("$python" --version)"
+        if ! has_venv; then
+            say "setting up .venv with $("$python" --version)"
             make_venv "$python" || missing+=("$version-venv")
         fi
         has_headers "$python" || missing+=("$version-dev")
@@ -172,7 +202,7 @@ setup_system() {
         apt_install "${missing[@]}"
         python=$(find_python)
         [ -n "$python" ] || fail "Python 3.10 or newer is needed; found: $(python3 --version 2>&1)"
-        has_venv || make_venv "$python" || fail "$python cannot make a virtual environment"
+        has_venv || make_venv "$python" || fail "$python cannot set up .venv; see $logs/venv.log"
     fi
     CXX=$(find_cxx)
     [ -n "$CXX" ] || fail "a C++20 compiler is needed: g++ 11 or clang++ 14, or newer"
@@ -190,26 +220,44 @@ once() {
     fi
 }
 
-# Python compiles a module when it is first imported, and most installed modules never are.
-pip_install() {
+# run_pip ARGUMENT...: installs into .venv. The large libraries would take an hour to compile.
+run_pip() {
+    # Python compiles a module when it is first imported, and most installed modules never are.
     local bytecode=--no-compile
     [ -z "${PYTHONDONTWRITEBYTECODE:-}" ] || bytecode=--compile  # then it would do so every time
+    "$venv/bin/python" -m pip install $bytecode --prefer-binary \
+        --only-binary numpy,scipy,pandas,matplotlib,pyarrow "$@"
+}
+
+# pip_install ARGUMENT...: prefers the pinned versions. ELECTIONLAB_STRICT_PINS=ON insists on them.
+pip_install() {
+    local log=$logs/pip.log
     say "pip install $*"
-    "$venv/bin/python" -m pip install -q $bytecode -c dev/constraints.txt "$@"
+    run_pip -c dev/constraints.txt "$@" >"$log" 2>&1 || {
+        [ "${ELECTIONLAB_STRICT_PINS:-}" != ON ] &&
+            say "pip cannot get the pinned versions, so it tries those that pyproject.toml allows" &&
+            run_pip "$@" >"$log" 2>&1
+    } || fail "pip failed:"$'\n'"$(tail -n 5 "$log")"$'\n'"Check the network. If a library has no" \
+        "wheel for $(python --version) yet, choose another Python: PYTHON=/path/to/python bash $0"
+    sed -n '/uninstalled pip-/d; s/^ *Successfully uninstalled/   this has replaced/p' "$log"
 }
 
 # install_group NAME: installs a dependency group of pyproject.toml.
-install_group() {
-    once pip pip_install pip  # older versions know neither --group nor --only-deps
-    once "$1" pip_install --group "$1"
+install_group() { once "$1" pip_install --group "$1"; }
+
+# install_list KEY: installs the list `KEY = [...]` of pyproject.toml, which has an entry per line.
+install_list() {
+    sed -n "/^$1 = /,/^]/s/^ *\"\(.*\)\",.*/\1/p" pyproject.toml >"build/$1.txt"
+    once "$1" pip_install -r "build/$1.txt"
 }
 
 # Python, compiler, CMake and Ninja. This sets $jobs, the number of compilers or test workers.
 setup_build() {
-    setup_system
-    install_group build
-    at_least 3.22 cmake --version || pip_install cmake
-    command -v ninja >/dev/null || pip_install ninja
+    locked setup_system
+    locked once pip pip_install "pip>=25.1"  # the first that knows --group
+    locked install_list requires
+    at_least 3.22 cmake --version || locked pip_install "cmake>=3.22"
+    command -v ninja >/dev/null || locked pip_install ninja
     hash -r
     jobs=$(cmake -P cpp/cmake/jobs.cmake)
     export CMAKE_BUILD_PARALLEL_LEVEL=$jobs
@@ -217,7 +265,7 @@ setup_build() {
 }
 
 # The libraries that the package needs at run time.
-setup_dependencies() { once dependencies pip_install --no-build-isolation --only-deps .; }
+setup_dependencies() { install_list dependencies; }
 
 # --- The tools of the tests: a script installs each when it first needs it ---------------------------
 
@@ -403,6 +451,7 @@ with_progress() {
     local log=$logs/build-$1.log
     mkdir -p "$logs"
     NINJA_STATUS='[%f/%t] ' "${@:2}" 2>&1 | tee "$log" | show_steps && return
+    [ $? != 130 ] || exit 130  # Ctrl-C; a new start goes on where this one has stopped
     # After Ninja has stopped, pip only adds that a subprocess failed.
     grep -E -m 3 -B 2 -A 6 'error:|CMake Error|undefined reference' \
         <(sed '/ninja: build stopped/q' "$log" | cut -c -400) >&2 || tail -n 40 "$log" >&2
@@ -427,8 +476,7 @@ show_steps() {
 build_package() {
     say "building electionlab into .venv (the first time, this takes a few minutes)"
     rm -f "$venv/.done-package"
-    # One -v undoes the -q of pip_install, and the other shows the output of the build.
-    CMAKE_GENERATOR=Ninja with_progress package pip_install -vv --no-build-isolation --no-deps \
+    CMAKE_GENERATOR=Ninja with_progress package run_pip -v --no-build-isolation --no-deps \
         -C build-dir=build/test -C "cmake.define.ELECTIONLAB_WERROR=${ELECTIONLAB_WERROR:-OFF}" "$@"
 }
 
@@ -444,34 +492,32 @@ update_package() {
     printf '%s\n' "$sum" >"$stamp"
 }
 
-# Starts a command in the background, in a process group of its own, which ends with the script.
+# in_background OUTPUT COMMAND...: starts a process group of its own, which ends with the script.
 in_background() {
-    mkdir -p "$logs"
     trap stop_background EXIT
     set -m
-    "$@" </dev/null >"$logs/background-$1.log" 2>&1 &
+    "${@:2}" </dev/null >"$1" 2>&1 &
     background=$!
     set +m
 }
 
-# Both ignore a failure. The caller repeats the command, which does what is left and shows its error.
-finish_background() {
-    [ -z "${background:-}" ] || wait "$background" 2>/dev/null || true
+stop_background() {
+    [ -z "${background:-}" ] || { kill -- "-$background" && wait "$background"; } 2>/dev/null || true
     background=
 }
 
-stop_background() {
-    [ -z "${background:-}" ] || kill -- "-$background" 2>/dev/null || true
-    finish_background
+# install_while INSTALL BUILD...: downloads libraries while the engine compiles. If that fails, the
+# build ends at once. Its output waits in a pipe, so that the lines of the two do not mix.
+install_while() {
+    local pipe
+    pipe=$(mktemp -u) && mkfifo "$pipe"
+    in_background "$pipe" "${@:2}"
+    { rm "$pipe"; "$1"; cat <&8; } 8<"$pipe"
+    wait "$background"
+    background=
 }
 
-# The libraries are downloaded while the engine compiles.
-setup_package() {
-    in_background setup_dependencies
-    update_package
-    finish_background
-    setup_dependencies
-}
+setup_package() { locked install_while setup_dependencies update_package; }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     setup_build

@@ -15,6 +15,8 @@
 #   seeds         all C++ tests, with all their seeds; the unity build
 #   slow          the other tests in tests/python, and the fuzzers of the file readers
 #   docs          the examples in the pages, and all notebooks
+#   lowest        the lowest versions that pyproject.toml allows: in CI the README and the quick
+#                 Python tests; otherwise also the build, all other Python tests and the notebooks
 #   instructions  the pinned instruction counts (valgrind)
 #   browser       ESLint, the debugger and the site (npm, Chromium; outside CI also Firefox)
 #   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
@@ -31,9 +33,14 @@
 #   platforms     Linux and Wine replay each other's traces, and their speeds are compared
 #   debian        the README's two commands on a minimal Debian 13 and testing (debootstrap, root)
 #   oldest        the same two commands with g++ 11, CMake 3.22 and Python 3.10
+#   newest        the Python tests and the notebooks, with the newest Python and unpinned libraries
+#   newcomer      the README's two commands with the newest Python, from an archive, without root,
+#                 and below a folder whose name has a space, parentheses and an apostrophe
 #
 # ELECTIONLAB_JOBS sets the number of compilers and of test workers.
 # With ELECTIONLAB_WERROR=ON, as in CI, the compiler's warnings are errors.
+# With ELECTIONLAB_STRICT_PINS=ON, as in CI, a pinned version that cannot be had is an error.
+[ "${BASH##*/}" = bash ] || exec bash "$0" "$@"  # if it was started with sh
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
 . dev/cross/windows.sh
@@ -41,11 +48,12 @@ unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
 quick=(cpp python tour)
-full=(lint seeds slow docs instructions browser servers sanitize)
+full=(lint seeds slow docs lowest instructions browser servers sanitize)
 all=("${quick[@]}" "${full[@]}" accuracy packaging mutants macos wasm bindings golden windows
-    platforms debian oldest)
+    platforms debian oldest newest newcomer)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
-linux_only=(instructions servers sanitize bindings golden windows platforms debian oldest)
+linux_only=(lowest instructions servers sanitize bindings golden windows platforms debian oldest
+    newest newcomer)
 
 # The group `python` runs these files, without their slow tests. CMakeLists.txt lists those of `cpp`.
 quick_files=(
@@ -112,7 +120,7 @@ run_quick_pytest() {
 # --- The groups -----------------------------------------------------------------------------------
 
 group_cpp() {
-    build_with_cpp_tests quick_tests
+    [ -n "${has_quick_tests:-}" ] || build_with_cpp_tests quick_tests
     ELECTIONLAB_FEW_SEEDS=1 briefly build/test/quick_tests
 }
 
@@ -307,12 +315,79 @@ group_debian() {
 group_oldest() {
     command -v g++-11 >/dev/null || apt_install g++-11
     setup_cmake oldest
-    setup_linux_python 3.10
+    setup_linux_python "$oldest_python"
     rm -rf build/oldest
     git clone --quiet . build/oldest
     cd build/oldest
-    CXX=g++-11 PYTHON=$tools/linux-3.10/bin/python PATH=$tools/cmake-oldest/cmake/data/bin:/usr/bin:/bin \
-        bash dev/cross/readme_commands.sh demo test
+    CXX=g++-11 PYTHON=$tools/linux-$oldest_python/bin/python \
+        PATH=$tools/cmake-oldest/cmake/data/bin:/usr/bin:/bin bash dev/cross/readme_commands.sh demo test
+}
+
+# make_environment NAME PYTHON UV_ARGUMENT...: makes build/NAME, and sets $other to its Python.
+make_environment() {
+    other=$root/build/$1/bin/python
+    uv venv -q --clear --python "$2" "build/$1"
+    uv pip install -q --python "$other" -r pyproject.toml --all-extras --group test --group notebooks \
+        "${@:3}"
+}
+
+# in_environment COMMAND...: runs it as if the environment of $other were activated.
+in_environment() { PATH=${other%/*}:$PATH "$@"; }
+
+# Compiles the package with the build tools of that environment, and runs its tests there.
+test_environment() {
+    uv pip install -q --python "$other" --no-build-isolation --no-deps --no-cache \
+        -C "build-dir=${other%/bin/*}-tree" .
+    in_environment call_pytest --ci --dist worksteal tests/python tests/docs/test_{docs,notebooks}.py
+}
+
+group_lowest() {
+    local python=$venv/bin/python lowest=build/lowest.txt
+    install_group versions
+    if [ -z "$ci_part" ]; then
+        setup_linux_python "$oldest_python"
+        python=$tools/linux-$oldest_python/bin/python
+    fi
+    # Every lower bound counts, also those of the extras and the build tools.
+    grep -oE '"[a-z0-9-]+>=[^"]+"' pyproject.toml | tr -d '"' |
+        uv pip compile - -q --python "$python" --resolution lowest-direct --only-binary :all: \
+            --no-deps --no-header --no-annotate >"$lowest"
+    say "the lowest versions: $(xargs <"$lowest")"
+    grep -v -f <(sed 's/^/^/; s/==.*/==/' "$lowest") dev/constraints.txt >build/other-pins.txt
+    make_environment lowest "$python" -r "$lowest" -c build/other-pins.txt
+    if [ -z "$ci_part" ]; then
+        test_environment
+        return
+    fi
+    setup_package
+    cp -R "$venv"/lib/python*/site-packages/electionlab{,-*} build/lowest/lib/python*/site-packages
+    in_environment call_pytest "${quick_files[@]}" -m "not slow"
+    in_environment call_pytest -n 0 tests/docs/test_docs.py -k "documented_output and README"
+}
+
+group_newest() {
+    install_group versions
+    setup_linux_python "$newest_python"
+    make_environment newest "$tools/linux-$newest_python/bin/python" -r build/requires.txt --refresh
+    say "the newest versions: $(uv pip freeze -q --python "$other" | xargs)"
+    test_environment
+}
+
+group_newcomer() {
+    local user=() course
+    # The new user may not be able to read this clone, so everything is in a folder of its own.
+    tools=$(mktemp -d)
+    trap 'rm -rf "$tools"' EXIT
+    setup_linux_python "$newest_python"
+    course="$tools/Bob's course (1)"
+    git archive --prefix "${course##*/}/electionlab/" HEAD | tar -x -C "$tools"
+    if [ "$(id -u)" = 0 ]; then
+        chown nobody "$tools" && chown -R nobody "$course"
+        user=(runuser -u nobody --)
+    fi
+    cd "$course/electionlab"
+    "${user[@]}" env -u CXX -u PYTHON -u CMAKE_PREFIX_PATH HOME="$tools" \
+        PATH="$tools/linux-$newest_python/bin:/usr/bin:/bin" bash dev/cross/readme_commands.sh demo test
 }
 
 # --- Running them ---------------------------------------------------------------------------------
@@ -375,23 +450,19 @@ rm -rf "$ELECTIONLAB_TEST_SITE"{,.unfinished}
 
 # Downloads and the sanitized build run beside other groups, where they cost less time.
 if [ "${groups[0]}" = cpp ] && among python "${groups[@]}"; then
-    in_background prepare_python
+    locked install_while prepare_python build_with_cpp_tests quick_tests
+    has_quick_tests=yes
 elif [ "$jobs" -gt 1 ] && [ "${groups[0]}" != sanitize ] && among sanitize "${groups[@]}"; then
     setup_catch2
     setup_clang
-    in_background prepare_sanitize
-    builds_sanitize=yes
+    in_background "$logs/background-sanitize.log" prepare_sanitize
 fi
 
 failed=0 summary=()
 for name in "${groups[@]}"; do
     say "$name"
     began=$SECONDS
-    if [ -z "${builds_sanitize:-}" ]; then
-        [ "$name" = cpp ] || finish_background
-    elif [ "$name" = sanitize ]; then
-        stop_background  # the group builds the rest with all cores
-    fi
+    [ "$name" != sanitize ] || stop_background  # the group builds the rest with all cores
     if among all "$@" || among "$name" "$@"; then ci_part=; else ci_part=yes; fi
     # Bash ignores `set -e` in a command whose status is tested, so the status is read afterwards.
     set +e

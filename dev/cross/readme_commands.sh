@@ -5,7 +5,7 @@
 #   bash dev/cross/readme_commands.sh demo test
 set -euo pipefail
 export CCACHE_DISABLE=1
-unset ELECTIONLAB_WERROR
+unset ELECTIONLAB_WERROR ELECTIONLAB_STRICT_PINS
 
 run() {
     local TIMEFORMAT="== dev/$1.sh took %0R s, with %0U s of user and %0S s of system CPU time"

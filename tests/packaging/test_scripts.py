@@ -8,10 +8,14 @@ import runpy
 import shutil
 import subprocess
 import sys
+import zipfile
 from collections import Counter
 from pathlib import Path, PurePosixPath
 
 import pytest
+
+from electionlab.cli.sweep import read_toml
+from tests.waiting import DEADLINE_S
 
 ROOT = Path(__file__).resolve().parents[2]
 BASH = shutil.which("bash") or "bash"
@@ -26,6 +30,7 @@ class Machine:
         self.home = folder
         self.checkout = folder / "my checkout"
         shutil.copytree(ROOT / "dev", self.checkout / "dev")
+        shutil.copy(ROOT / "pyproject.toml", self.checkout)
         (folder / "bin").mkdir()
         for tool in TOOLS.split():
             (folder / "bin" / tool).symlink_to(shutil.which(tool) or tool)
@@ -72,6 +77,7 @@ def test_the_demo_names_its_page_before_it_needs_a_compiler(
     (mac.checkout / "python").symlink_to(ROOT / "python")
     mac.stand_in("python3", f'exec "{sys.executable}" "$@"')
     mac.stand_in("python", "", "my checkout/.venv/bin")  # saves the time to make an environment
+    mac.stand_in("activate", "VIRTUAL_ENV=.venv", "my checkout/.venv/bin")
     result = mac.bash("-c", f'cd ..; "$BASH" "my checkout/dev/demo.sh" {options}')
     page = (mac.home / folder / "play.html").resolve()
     assert page.is_file()
@@ -209,3 +215,101 @@ def test_windows_and_macos_can_store_every_tracked_file() -> None:
     assert [file for file in files if len(file) > 160] == []
     spellings = Counter(str(path).casefold() for path in paths)
     assert [name for name, count in spellings.items() if count > 1] == []
+
+
+# --- What people bring along. These tests use a real Python, but no network. ---------------------
+
+BASE_PYTHON = os.path.realpath(sys.executable)
+
+
+def setup(checkout: Path, commands: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Runs functions of dev/setup.sh. pip finds only the files beside the checkout."""
+    env = {"PATH": os.environ["PATH"], "PYTHON": BASE_PYTHON, "PIP_NO_INDEX": "1", "PIP_USER": "1"}
+    return subprocess.run(
+        [BASH, "-c", f". dev/setup.sh; apt_install() {{ exit 9; }}; {commands}"],
+        cwd=checkout,
+        env=env | {"PIP_FIND_LINKS": str(checkout.parent)} | variables,
+        capture_output=True,
+        text=True,
+        timeout=DEADLINE_S,
+    )
+
+
+@pytest.fixture
+def checkout(tmp_path: Path) -> Path:
+    """A checkout whose .venv has no pip, as one from uv, but a module of the user's."""
+    checkout = Machine(tmp_path).checkout
+    subprocess.run([BASE_PYTHON, "-m", "venv", "--without-pip", checkout / ".venv"], check=True)
+    (next(checkout.glob(".venv/lib/*/site-packages")) / "mine.py").touch()
+    return checkout
+
+
+def test_a_venv_without_pip_gets_it_and_keeps_its_packages(checkout: Path) -> None:
+    done = setup(checkout, "setup_system; .venv/bin/pip --version; python -c 'import mine'")
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("how", ["mv", "cp -a"])
+def test_the_venv_of_another_folder_is_set_aside_and_named(checkout: Path, how: str) -> None:
+    moved = checkout.with_name("Bob's R&D (1)")
+    subprocess.run([*how.split(), checkout, moved], check=True)
+    done = setup(moved, "setup_system; setup_system; .venv/bin/pip --version")
+    assert f"from {moved}" in done.stdout, done.stderr
+    (old,) = moved.glob(".venv?*")
+    assert old.name in done.stdout
+    assert list(old.rglob("mine.py"))
+
+
+@pytest.mark.needs("linux")
+def test_two_scripts_may_start_at_once(checkout: Path) -> None:
+    shutil.rmtree(checkout / ".venv")
+    done = setup(checkout, "locked setup_system & sleep 0.5; locked setup_system; wait $!")
+    assert (done.returncode, done.stdout.count(".venv")) == (0, 1), done.stderr
+
+
+def test_a_pin_without_a_wheel_stops_only_ci_and_is_never_compiled(checkout: Path) -> None:
+    with zipfile.ZipFile(checkout.with_name("numpy-1-py3-none-any.whl"), "w") as wheel:
+        wheel.writestr(
+            "numpy-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: numpy\nVersion: 1"
+        )
+        wheel.writestr("numpy-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true")
+        wheel.writestr("numpy-1.dist-info/RECORD", "")
+    checkout.with_name("numpy-2.tar.gz").touch()
+    (checkout / "dev/constraints.txt").write_text("numpy==2", encoding="utf-8")
+    commands = "setup_system; pip_install numpy; pip freeze"
+    assert setup(checkout, commands, ELECTIONLAB_STRICT_PINS="ON").returncode == 1
+    assert "tar.gz" not in (checkout / "build/logs/pip.log").read_text(encoding="utf-8")
+    *_, notice, installed = setup(checkout, commands).stdout.splitlines()
+    assert "pinned" in notice
+    assert installed == "numpy==1"
+
+
+def test_missing_libraries_end_the_build_at_once(checkout: Path) -> None:
+    done = setup(checkout, "setup_system; update_package() { sleep 1000; }; setup_package")
+    assert done.returncode == 1
+    assert "No matching distribution" in done.stderr
+
+
+def test_a_failed_build_in_the_background_ends_the_script(checkout: Path) -> None:
+    done = setup(checkout, "locked install_while true fail broken; echo goes on")
+    assert (done.returncode, done.stdout) == (1, "error: broken\n")
+
+
+def test_the_scripts_read_the_same_requirements_as_a_toml_parser(checkout: Path) -> None:
+    commands = 'mkdir build; pip_install() { cat "$2"; }; install_list requires; setup_dependencies'
+    project = read_toml(ROOT / "pyproject.toml")
+    expected = project["build-system"]["requires"] + project["project"]["dependencies"]
+    assert setup(checkout, commands).stdout.splitlines() == expected
+
+
+@pytest.mark.parametrize("name", ["CS [2026]", "a:b", "a;b", "$5"])
+def test_a_path_that_the_tools_cannot_handle_is_refused_first(checkout: Path, name: str) -> None:
+    done = setup(checkout.rename(checkout.with_name(name)), "true")
+    assert done.returncode == 1
+    assert name in done.stderr
+
+
+@pytest.mark.parametrize("command", ["dev/demo.sh --help", "dev/test.sh misspelt"])
+def test_a_script_may_be_started_with_sh(checkout: Path, command: str) -> None:
+    sh, bash = (setup(checkout, f"{shell} {command} 2>&1").stdout for shell in ("sh", "bash"))
+    assert sh == bash
