@@ -8,15 +8,27 @@ import gzip
 import os
 import secrets
 import shutil
+import stat
 from collections.abc import Iterable, Iterator
 from pathlib import Path
+
+
+def _is_stream(path: Path) -> bool:
+    return path.exists() and (not path.is_file() or str(path.parent) in ("/dev", "/dev/fd"))
+
+
+def can_write(target: Path) -> bool:
+    """Whether the permissions of a file and of its folder allow `replacing` it."""
+    if target.exists() and not os.access(target, os.W_OK):
+        return False
+    return _is_stream(target) or os.access(Path(os.path.realpath(target)).parent, os.W_OK)
 
 
 @contextlib.contextmanager
 def replacing(target: Path) -> Iterator[Path]:
     """Yields a temporary path, whose file replaces ``target`` if the block ends without an error.
 
-    The path has the target's suffix. An existing file keeps its permissions, and a link to it stays
+    The path has the target's name. An existing file keeps its permissions, and a link to it stays
     a link. A pipe or a device, such as /dev/stdout, cannot be replaced, so its own path is yielded.
 
     Raises:
@@ -27,28 +39,30 @@ def replacing(target: Path) -> Iterator[Path]:
         raise FileNotFoundError(errno.ENOENT, said, str(target.parent))
     if target.is_dir():
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(target))
-    exists = target.exists()
-    if exists and (not target.is_file() or str(target.parent) in ("/dev", "/dev/fd")):
+    if not can_write(target):
+        raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(target))
+    if _is_stream(target):
         yield target
         return
-    if exists and not os.access(target, os.W_OK):
-        raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(target))
-    real = target.resolve() if exists else target
+    real = Path(os.path.realpath(target))
+    mode = stat.S_IMODE(real.stat().st_mode) if real.exists() else None
     # On Windows, a file from a folder of `tempfile` would stay unreadable for all other users.
-    part = real.with_name(f".part-{secrets.token_hex(8)}{target.suffix}")
+    part = real.with_name(f".part-{secrets.token_hex(8)}") / target.name
     try:
-        part.touch(0o600 if exists else 0o666, exist_ok=False)
+        part.parent.mkdir()
+        if mode is not None:
+            part.touch(0o600)
         yield part
         with part.open("r+b") as file:
             os.fsync(file)  # or a power failure could leave an empty file under the new name
-        with contextlib.suppress(OSError):  # there is no old file, or the disk has no permissions
-            shutil.copymode(real, part)
+        if mode is not None:
+            with contextlib.suppress(OSError):  # some file systems have no permissions
+                part.chmod(mode)
         os.replace(part, real)
     except OSError as error:
         raise OSError(error.errno, error.strerror or str(error), str(target)) from None
     finally:
-        with contextlib.suppress(OSError):
-            part.unlink()
+        shutil.rmtree(part.parent, ignore_errors=True)
 
 
 def write_atomically(target: Path, texts: Iterable[str]) -> None:

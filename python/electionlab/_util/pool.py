@@ -5,15 +5,18 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import math
+import multiprocessing
 import queue
+import signal
 import threading
 import time
+import uuid
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor, wait
 from typing import Any, Generic, TypeVar
 
 from electionlab import _core
-from electionlab._util import system
+from electionlab._util import progress, system
 
 Tag = TypeVar("Tag")
 
@@ -25,6 +28,33 @@ RECOUNT_S = 0.25
 POLL_S = 0.01
 #: How long a job may go on after its pool was closed, in seconds.
 GRACE_S = 0.5
+
+#: In a worker process, the pools of which Ctrl-C has ended a job.
+_interrupted_pools: set[uuid.UUID] = set()
+
+
+def _run_in_process(pool: uuid.UUID, function: Callable[..., Any], *args: Any) -> Any:
+    """Skips a pool's jobs after Ctrl-C, because those in a worker's queue cannot be cancelled."""
+    if pool in _interrupted_pools:
+        raise KeyboardInterrupt
+    # A worker that was forked during a sweep has its deferred Ctrl-C. That protects the worker
+    # between two jobs, but a job must end.
+    handler = signal.getsignal(signal.SIGINT)
+    is_deferred = (
+        getattr(handler, "__module__", None) == progress.__name__
+        and multiprocessing.parent_process() is not None
+        and threading.current_thread() is threading.main_thread()
+    )
+    try:
+        if is_deferred:
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+        return function(*args)
+    except KeyboardInterrupt:
+        _interrupted_pools.add(pool)
+        raise
+    finally:
+        if is_deferred:
+            signal.signal(signal.SIGINT, handler)
 
 
 class Pool(Generic[Tag]):
@@ -57,6 +87,7 @@ class Pool(Generic[Tag]):
         self.shares_memory = self.is_local or isinstance(executor, ThreadPoolExecutor)
         self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
         self.stopping = threading.Event()
+        self._id = uuid.uuid4()
         self._is_closed = False
         self._working_threads: set[int] = set()
         self._threads_lock = threading.Lock()
@@ -92,7 +123,11 @@ class Pool(Generic[Tag]):
     def submit(self, tag: Tag, function: Callable[..., Any], *args: Any) -> None:
         """Submits ``function(*args)``. The tag stays in this process, and `next` returns it."""
         call = (function, *args)
-        self._submit(tag, (self._run_until_closed, *call) if self.shares_memory else call, 0)
+        if self.shares_memory:
+            call = (self._run_until_closed, *call)
+        elif not self.is_dask:
+            call = (_run_in_process, self._id, *call)
+        self._submit(tag, call, 0)
 
     def map(
         self: Pool[object],

@@ -208,6 +208,18 @@ def keep_on_ctrl_c(so_far: Callable[[], object]) -> Iterator[None]:
         raise
 
 
+def _is_default_handler(handler: object) -> bool:
+    """Whether a handler of SIGINT is Python's own, or that of asyncio or of a cell with ``await``.
+
+    The last two only ask the event loop to cancel its task, but a long call blocks that loop.
+    """
+    module = getattr(getattr(handler, "func", handler), "__module__", None)
+    return handler is signal.default_int_handler or module in (
+        "asyncio.runners",
+        "ipykernel.ipkernel",
+    )
+
+
 @contextmanager
 def deferred_ctrl_c() -> Iterator[Callable[[], bool]]:
     """Delays the ``KeyboardInterrupt`` of a first Ctrl-C until the block ends.
@@ -226,7 +238,7 @@ def deferred_ctrl_c() -> Iterator[Callable[[], bool]]:
 
     before = signal.getsignal(signal.SIGINT)
     is_main = threading.current_thread() is threading.main_thread()
-    if before is not signal.default_int_handler or not is_main:
+    if not is_main or not _is_default_handler(before):
         yield lambda: False
         return
     signal.signal(signal.SIGINT, press)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeVar
 import typer
 
 from electionlab._util import system
-from electionlab._util.files import write_atomically
+from electionlab._util.files import can_write, replacing
 from electionlab._util.json_data import json_value
 from electionlab._util.progress import partial_result
 from electionlab._util.untrusted import for_spreadsheet, shown
@@ -125,8 +125,8 @@ def check_output_files(*, plot: Path | None = None, **others: Path | None) -> No
             raise ValueError(f"--{name} {str(path)!r}: there is no folder {str(path.parent)!r}")
         if path.is_dir():
             raise ValueError(f"--{name} {str(path)!r}: must be a file, not a folder")
-        if not os.access(path if path.exists() else path.parent, os.W_OK):
-            raise ValueError(f"--{name} {str(path)!r}: you have no permission to write it")
+        if not can_write(path):
+            raise ValueError(f"--{name} {str(path)!r}: the file and its folder must be writable")
         if name != "plot" and path == plot:
             raise ValueError(f"--{name} {str(path)!r}: must differ from the --plot file")
 
@@ -145,9 +145,13 @@ def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
 
 def write_table(path: Path | None, frame: Callable[[], pd.DataFrame]) -> None:
     """Writes the table to the --csv file, if there is one."""
+
+    def write(target: Path) -> None:
+        with replacing(target) as part:
+            _for_spreadsheets(frame()).to_csv(part, index=False, lineterminator="\n")
+
     if path is not None:
-        text = _for_spreadsheets(frame()).to_csv(index=False, lineterminator="\n")
-        write_file("csv", path, lambda to: write_atomically(to, [text]))
+        write_file("csv", path, write)
 
 
 def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:

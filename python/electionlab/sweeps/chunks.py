@@ -63,6 +63,10 @@ def run_custom_trial(work: Work, given: Cluster | int) -> dict[str, Any]:
         )
     row: dict[str, Any] = {}
     for name, value in found.items():
+        if name in ("point", "trial"):
+            raise ValueError(
+                f"custom: {name}={value!r}: needs another name, because every result has it"
+            )
         if name in LEADER_COLUMNS and work.driven is not None:
             row[name] = to_id(f"custom: {name}", value, work.driven.labels)
             continue

@@ -76,6 +76,7 @@ def test_an_earlier_result_stays_if_it_has_other_trials(
     assert (kept.name in call(*SWEEP, "--trials", str(trials)).stderr) == kept.exists() == stays
     assert read("t.parquet").trials[0] == trials
     assert not stays or kept.read_bytes() == earlier
+    assert Path("t.parquet").stat().st_mode == Path("t.toml").stat().st_mode
 
 
 @pytest.mark.parametrize(

@@ -17,16 +17,19 @@ def rarely_fails(cluster: el.Cluster) -> dict[str, int]:
 
 
 class RarelyFails(el.UserProtocol):
-    timers = ("early",)
+    timers = ("fail", "rescue")
 
     def view(self, ctx: Any) -> Any:
         return "follower", None, 0
 
     def on_start(self, ctx: Any) -> None:
-        ctx.set_timer("early", 1, 3000)
+        ctx.set_timer("fail", 1, 3000)
+        ctx.set_timer("rescue", 9)
 
     def on_timer(self, ctx: Any, timer: str) -> None:
-        raise KeyError("planted")
+        if timer == "fail":
+            raise KeyError("planted")
+        ctx.cancel_timer("fail")
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import ctypes
 import os
 import signal
@@ -143,7 +144,9 @@ def test_one_ctrl_c_is_enough_while_a_trial_holds_the_interpreter() -> None:
 
 FAR = {"bounds": el.checker.Bounds(seconds=1e4), "progress": False}
 LONG_CALLS = {
-    "sweep": lambda: el.sweep(el.Zab(5), experiment=el.experiments.schedule([], horizon_ms=1e9)),
+    "sweep": lambda: el.sweep(
+        el.Zab(5), experiment=el.experiments.schedule([], until="horizon", horizon_ms=1e9)
+    ),
     "check": lambda: el.check(el.Raft(5), **FAR),
     "swarm": lambda: el.check(el.Raft(5), search="swarm", runs=10**4, threads=32, **FAR),
     "detectors": lambda: el.studies.detector_curve({"fixed": [100]}, observe_ms=1e9),
@@ -197,6 +200,38 @@ with pytest.raises(ValueError, match="threads=200"):
 el.check(el.Raft(1), threads=1)
 """
     subprocess.run([sys.executable, "-c", script], check=True, timeout=DEADLINE_S)
+
+
+def test_one_ctrl_c_ends_a_sweep_that_blocks_an_event_loop() -> None:
+    def press(*_: int) -> None:
+        presses.append(signal.raise_signal(signal.SIGINT))
+
+    async def main() -> None:
+        interrupted(el.sweep, el.Raft(3), progress=press)
+
+    presses: list[None] = []
+    asyncio.run(main())
+    assert len(presses) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.needs("linux")
+def test_one_ctrl_c_ends_the_queued_jobs_of_a_process_pool(tmp_path: Path) -> None:
+    script = """
+import concurrent.futures, multiprocessing, os, signal, time, electionlab as el
+def trial(cluster):
+    if not os.path.exists("pressed"):
+        os.mkdir("pressed")
+        time.sleep(0.5)
+        os.killpg(0, signal.SIGINT)
+    time.sleep(200)
+with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+    el.sweep(el.Raft(3), experiment=el.experiments.custom(trial), executor=pool)
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", script], cwd=tmp_path, start_new_session=True, timeout=DEADLINE_S
+    )
+    assert done.returncode == -signal.SIGINT
 
 
 def test_a_signal_that_loses_one_search_keeps_the_earlier_ones(
