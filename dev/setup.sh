@@ -19,9 +19,11 @@ if grep -q $'\r' "${BASH_SOURCE[0]}"; then #
 fi #
 
 set -euo pipefail
+trap 'exit 130' INT  # pip and Ninja report Ctrl-C as an ordinary failure
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 venv=$root/.venv
+PYTHON=$(command -v "${PYTHON:-}" || echo "${PYTHON:-}")  # before .venv is on the PATH
 cd "$root"
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_USER=0
 logs=$root/build/logs
@@ -113,12 +115,12 @@ is_python() {
         "$1" -c 'import sys; sys.exit(sys.version_info < (3, 10))' >/dev/null 2>&1
 }
 
-# Prints the first Python that is new enough, or nothing.
+# Prints the first Python that is new enough, or nothing. For a venv, that is its base.
 find_python() {
     local candidate
     for candidate in "${PYTHON:-python3}" python3 python3.{15..10}; do
         if is_python "$candidate"; then
-            "$candidate" -c 'import sys; print(sys.executable)'
+            "$candidate" -c 'import os, sys; print(os.path.realpath(sys.executable))'
             return
         fi
     done
@@ -157,7 +159,7 @@ venv_problem() {
         echo "has no working Python 3.10 or newer"
     elif [ ! -d "$venv/conda-meta" ] && ! (. "$venv/bin/activate" && [ "$VIRTUAL_ENV" -ef "$venv" ]); then
         echo "was made in another folder, or is incomplete"
-    elif is_python "${PYTHON:-}" && [ "$("$PYTHON" -c "$base")" != "$(python -c "$base")" ]; then
+    elif [ -n "$PYTHON" ] && [ "$("$PYTHON" -c "$base")" != "$(python -c "$base")" ]; then
         echo "has another Python than PYTHON=$PYTHON"
     fi
 } 2>/dev/null
@@ -177,6 +179,7 @@ make_venv() {
 # What apt has to bring, asked for in one go: Python, its headers and venv, and a compiler.
 setup_system() {
     local python version problem old missing=()
+    [ -z "$PYTHON" ] || is_python "$PYTHON" || fail "PYTHON=$PYTHON: must be Python 3.10 or newer"
     mkdir -p "$logs"
     if [ -e "$venv" ] && problem=$(venv_problem) && [ -n "$problem" ]; then
         old=.venv-old-$(date +%Y%m%d-%H%M%S)
@@ -214,7 +217,7 @@ setup_system() {
 once() {
     local stamp=$venv/.done-$1 pins
     shift
-    pins="$(cat pyproject.toml dev/constraints.txt | cksum) $*"
+    pins="$(cat pyproject.toml dev/constraints.txt | cksum) ${ELECTIONLAB_STRICT_PINS:-} $*"
     if [ "$(cat "$stamp" 2>/dev/null)" != "$pins" ]; then
         "$@" && printf '%s\n' "$pins" >"$stamp"
     fi
@@ -451,7 +454,6 @@ with_progress() {
     local log=$logs/build-$1.log
     mkdir -p "$logs"
     NINJA_STATUS='[%f/%t] ' "${@:2}" 2>&1 | tee "$log" | show_steps && return
-    [ $? != 130 ] || exit 130  # Ctrl-C; a new start goes on where this one has stopped
     # After Ninja has stopped, pip only adds that a subprocess failed.
     grep -E -m 3 -B 2 -A 6 'error:|CMake Error|undefined reference' \
         <(sed '/ninja: build stopped/q' "$log" | cut -c -400) >&2 || tail -n 40 "$log" >&2

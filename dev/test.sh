@@ -466,7 +466,7 @@ for name in "${groups[@]}"; do
     if among all "$@" || among "$name" "$@"; then ci_part=; else ci_part=yes; fi
     # Bash ignores `set -e` in a command whose status is tested, so the status is read afterwards.
     set +e
-    (set -e; "group_$name") 2>&1 | tee "$logs/$name.log"
+    (set -e; trap 'exit 130' INT; "group_$name") 2>&1 | tee "$logs/$name.log"
     status=$?
     set -e
     took=$(duration $((SECONDS - began)))

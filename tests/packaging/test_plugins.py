@@ -479,16 +479,17 @@ for name in sys.argv[2:]:
     importlib.import_module(name)
 import electionlab as el, numpy, pyarrow
 lowest = el.protocols.load_protocol(sys.argv[1])
+faults = el.checker.Budget(crashes=1, restarts=1)
 for _ in range(3):
     with pytest.raises(ValueError, match="must be above 0"):
         lowest(5, leader_timeout_ms=0)
     with pytest.raises(el.checker.CheckError, match="planted"):
-        el.check(lowest(2), "one_leader_at_a_time", threads=2, bounds=el.checker.Bounds(crashes=1))
+        el.check(lowest(2), "one_leader_at_a_time", threads=2, faults=faults, stop_at_first=False)
     with pytest.raises(pyarrow.ArrowInvalid, match="Integer value 300 not in range"):
         pyarrow.array(numpy.array([300])).cast("int8")
     # The node restarts in few trials, so the error strikes in the middle of a batch.
-    crash = el.actions.crash(2, restart_after_ms=1)
-    how = {"experiment": el.experiments.schedule([((0, 50_000), crash)], horizon_ms=500), "threads": 1}
+    crashes = el.actions.at_random(el.actions.crash(2), every_ms=(1, 50_000), repair_after_ms=1)
+    how = {"actions": [crashes], "threads": 1}
     with pytest.raises(IndexError, match="planted") as caught:
         el.sweep(lowest(3), **how)
     trial = int(re.search(r"in trial (\\d+)", caught.exconly())[1])

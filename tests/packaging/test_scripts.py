@@ -313,3 +313,9 @@ def test_a_path_that_the_tools_cannot_handle_is_refused_first(checkout: Path, na
 def test_a_script_may_be_started_with_sh(checkout: Path, command: str) -> None:
     sh, bash = (setup(checkout, f"{shell} {command} 2>&1").stdout for shell in ("sh", "bash"))
     assert sh == bash
+
+
+def test_ctrl_c_is_not_taken_for_a_missing_pin(checkout: Path) -> None:
+    pip = "run_pip() { sh -c 'sleep 0.2; kill -INT $PPID; exit 1'; }"
+    done = setup(checkout, f"{pip}; locked pip_install numpy")
+    assert (done.returncode, done.stdout.count("\n")) == (130, 1)
