@@ -338,7 +338,8 @@ in_environment() { PATH=${other%/*}:$PATH "$@"; }
 test_environment() {
     uv pip install -q --python "$other" --no-build-isolation --no-deps --no-cache \
         -C "build-dir=${other%/bin/*}-tree" .
-    in_environment call_pytest --ci --dist worksteal tests/python tests/docs/test_{docs,notebooks}.py
+    in_environment call_pytest --ci --dist worksteal "$@" tests/python \
+        tests/docs/test_{docs,notebooks}.py
 }
 
 group_lowest() {
@@ -356,7 +357,8 @@ group_lowest() {
     grep -v -f <(sed 's/^/^/; s/==.*/==/' "$lowest") dev/constraints.txt >build/other-pins.txt
     make_environment lowest "$python" -r "$lowest" -c build/other-pins.txt
     if [ -z "$ci_part" ]; then
-        test_environment
+        # These pages show a missing text as pandas 3 prints it. pandas 2 prints None for NaN.
+        test_environment -k "not (documented_output and (scripting.md or traces.md))"
         return
     fi
     setup_package
