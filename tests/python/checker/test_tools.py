@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import networkx as nx
+import psutil
 import pytest
 
 import electionlab as el
@@ -230,8 +231,9 @@ def test_a_killed_check_leaves_nothing_behind(
 ) -> None:
     process, terminal = long_check
     read_until(terminal, PROGRESS_LINE)
-    children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text("utf-8")
-    assert children == ""
+    # Since Python 3.14, tqdm's lock starts Python's resource tracker, which ends with its parent.
+    children = [child.cmdline() for child in psutil.Process(process.pid).children()]
+    assert [words for words in children if "resource_tracker" not in words[-1]] == []
     process.kill()
     assert process.wait(DEADLINE_S) == -signal.SIGKILL
     assert list(tmp_path.iterdir()) == []
