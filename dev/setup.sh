@@ -260,7 +260,8 @@ setup_build() {
     locked once pip pip_install "pip>=25.1"  # the first that knows --group
     locked install_list requires
     at_least 3.22 cmake --version || locked pip_install "cmake>=3.22"
-    command -v ninja >/dev/null || locked pip_install ninja
+    # Before 1.13, Ninja misreads paths with these signs, and compiles everything each time.
+    { command -v ninja >/dev/null && [[ $root != *[\'\&?]* ]]; } || locked once ninja pip_install ninja
     hash -r
     jobs=$(cmake -P cpp/cmake/jobs.cmake)
     export CMAKE_BUILD_PARALLEL_LEVEL=$jobs
