@@ -18,7 +18,7 @@ conda_environment() {
     say "installing from conda-forge for $2: ${*:3}"
     rm -rf "$prefix"
     CONDA_SUBDIR=$2 "$conda" create -q -y -p "$prefix" --override-channels -c conda-forge "${@:3}" \
-        >/dev/null
+        >/dev/null || fail "${conda##*/} could not install ${*:3} for $2"
     echo "$*" >"$prefix/.done"
 }
 

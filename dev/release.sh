@@ -53,7 +53,8 @@ release_linux() {
 
 release_windows() {
     local version
-    for version in "${pythons[@]}"; do
+    # We could not get conda-forge's Python 3.15 for Windows, so only PYTHONS asks for that wheel.
+    for version in ${PYTHONS:-${pythons[*]/3.15}}; do
         build_windows_wheel "$version"
         install_in_windows "$empty" "$version" "$wheel"
         in_wine "$empty/Scripts/python.exe" -I "$example"
