@@ -162,7 +162,7 @@ void Quorum::validate(NodeId nodes, std::string_view name) const {
     }
     if (!unsafe && !intersect(*this, *this, nodes)) {
         refuse(
-            "has two quorums that share no node, so both could decide; set 'unsafe': true to see "
+            "has two quorums that share no node, so both could decide; set 'unsafe': True to see "
             "it happen");
     }
 }

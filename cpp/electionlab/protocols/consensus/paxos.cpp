@@ -62,7 +62,7 @@ void PaxosOptions::validate(NodeId nodes) const {
         invalid("accept_quorum", show(accept_quorum.to_value()),
                 "must share a node with every prepare_quorum, which is " +
                     show(prepare_quorum.to_value()) +
-                    "; set 'unsafe': true in one of them to see two values chosen");
+                    "; set 'unsafe': True in one of them to see two values chosen");
     }
 }
 
