@@ -18,12 +18,18 @@ import electionlab as el
 from electionlab import cli, compare
 from electionlab.studies import FAULTS, Comparison, comparable
 from electionlab.studies.comparison.costs import fitted_order, measure_election, orders_to_try
-from electionlab.studies.comparison.equal_conditions import differences, read_subjects
+from electionlab.studies.comparison.equal_conditions import (
+    MAIN_PROTOCOLS,
+    differences,
+    read_subjects,
+)
 from electionlab.studies.comparison.faults import FaultContext, cuts
-from electionlab.studies.comparison.run import FAMILIAR, share_text
+from electionlab.studies.comparison.measurement import number_text, percent_text, range_text
+from electionlab.studies.comparison.run import FAMILIAR
 from electionlab.studies.comparison.runner import LARGE_SIZES, SIZES
 from electionlab.studies.comparison.selection import estimates_of, trial
 from electionlab.studies.comparison.settings import Subject, actors_of
+from electionlab.sweeps import Estimate
 from electionlab.sweeps.run import for_each_seed
 
 
@@ -45,6 +51,11 @@ REQUIREMENTS = ["uniqueness", "liveness", "fault tolerance", "performance", "sta
 
 def subject_of(given: Any) -> Subject:
     return read_subjects(given, None, None)[0]
+
+
+def cell(result: Comparison, name: str, heading: str) -> str:
+    """Returns the protocol's cell in the only column whose heading contains this text."""
+    return str(result.table().filter(like=heading).loc[name].item())
 
 
 def under(name: str, fault: Any, runs: int) -> dict[str, float]:
@@ -442,22 +453,84 @@ def test_the_table_has_every_measurement_with_seed_runs_and_interval(three: Comp
     assert (known.low[known.metric != "failover_messages"] >= 0).all()
     table = three.table()
     assert list(table.index) == ["raft", "bully", "le_lann"]
-    assert list(table.columns) == REQUIREMENTS
+    assert list(dict.fromkeys(column.split(":")[0] for column in table.columns)) == REQUIREMENTS
 
 
-def test_the_table_shows_the_metrics_that_its_notes_name(three: Comparison) -> None:
-    def value(metric: str, fault: str = "") -> float:
-        return three.measurement("bully", metric, fault).value
+def test_the_table_shows_the_metrics_that_its_headings_name(three: Comparison) -> None:
+    def one(metric: str, fault: str = "") -> Estimate:
+        return three.measurement("bully", metric, fault)
 
-    shown = re.findall(r"[\d.]+", " ".join(three.table().loc["bully"]))
-    exact = [
-        100 * max(value("time_with_two_leaders", fault) for fault in FAULTS),
-        100 * min(value("runs_that_agree_again", fault) for fault in FAULTS),
-        100 * value("time_in_agreement", "crash"),
-        *map(value, ("failover_ms_p50", "failover_ms_p95", "failover_messages")),
-        value("leader_changes_per_h", "hour"),
-    ]
-    assert list(map(float, shown)) == pytest.approx(exact, rel=5e-3)
+    def shown(heading: str) -> list[float]:
+        return [float(text) for text in re.findall(r"[\d.]+", cell(three, "bully", heading))]
+
+    changes = one("leader_changes_per_h", "hour")
+    for heading, exact in {
+        "two leaders": [100 * max(one("time_with_two_leaders", f).value for f in FAULTS)],
+        "recover": [100 * min(one("runs_that_agree_again", f).value for f in FAULTS)],
+        "time with a leader": [100 * one("time_led", "crash").value],
+        "extra messages": [one("failover_messages").value],
+        "leader changes": [changes.low, changes.high],
+    }.items():
+        assert shown(heading) == list(map(round, exact)), heading
+    times = [one(f"failover_ms_{q}").value for q in ("p50", "p95")]
+    assert shown("failover time") == [round(ms, -2) for ms in times]
+
+
+def test_a_protocol_that_elects_once_has_no_cell_under_the_headings_of_failovers(
+    three: Comparison,
+) -> None:
+    assert cell(three, "le_lann", "failover time") == cell(three, "raft", "election time") == "-"
+    assert cell(three, "le_lann", ": messages") == "25"
+    _, repeated, once, _ = str(three).split("\n\n")
+    assert ("le_lann" in repeated, "le_lann" in once, "raft" in once) == (False, True, False)
+    page = three._repr_html_()
+    assert all(heading in page for heading in three.table().columns)
+
+
+@pytest.mark.parametrize("name", MAIN_PROTOCOLS)
+def test_the_time_with_a_leader_counts_from_the_first_agreement(name: str) -> None:
+    """Replays the nodes' roles in the traces, which also show that only members crash."""
+    subject, end_ms, shares = subject_of(name), 60 * T, []
+    for seed in range(1, 3 * 2**64, 2**64):
+        context = FaultContext(T, end_ms, 5, actors_of(subject.protocol), seed)
+        crashes = FAULTS["crash"].during(context)
+        cluster = el.Cluster(subject.protocol, network=subject.network, seed=seed, **crashes)
+        cluster.run(until=end_ms)
+        rows = cluster.trace.to_frame()
+        assert set(rows.node[rows.role == "down"]) <= {1, 2, 3, 4, 5}
+        views = rows[(rows.kind == "view") & (rows.node <= 5)]
+        ends = [*views.time_ms[1:], end_ms]
+        nodes, led_ms, begin_ms = {}, 0.0, math.inf
+        for row, until_ms in zip(views.fillna({"leader": 0}).itertuples(), ends, strict=True):
+            nodes[row.node] = row.role, row.leader
+            leaders = [node for node, (role, _) in nodes.items() if role == "leader"]
+            followed = {leader for role, leader in nodes.values() if role != "down"}
+            if len(nodes) == 5 and len(leaders) == 1 and followed == set(leaders):
+                begin_ms = min(begin_ms, row.time_ms)
+            if leaders and row.time_ms >= begin_ms:
+                led_ms += until_ms - row.time_ms
+        shares.append(led_ms / (end_ms - begin_ms))
+    assert min(shares) < 1
+    assert under(name, "crash", 3)["time_led"] == pytest.approx(np.mean(shares), abs=1e-9)
+
+
+def test_a_cluster_that_never_agrees_is_measured_from_its_start(stuck: Comparison) -> None:
+    assert cell(stuck, stuck.protocols[-1], "time with a leader") == "0 %"
+
+
+def test_the_runs_decide_whether_two_leaders_had_different_terms(three: Comparison) -> None:
+    broken = el.Raft(5, election_timeout_ms=(T, T + 5), mutations=["double_vote"])
+    wrong = compare(broken.replace(heartbeat_interval_ms=T / 3), **FEW)
+    assert "two led in one term" in cell(wrong, wrong.protocols[0], "two leaders")
+    assert "different terms" in cell(three, "raft", "two leaders")
+    assert "no terms" in cell(three, "bully", "two leaders")
+
+
+def test_an_overlap_that_takes_no_time_is_not_printed_as_zero() -> None:
+    found = compare(["raft", "zk_recipe"], **FEW)
+    assert found.measurement("zk_recipe", "time_with_two_leaders", "pause").value == 0
+    assert cell(found, "zk_recipe", "two leaders") == "< 0.01 %, different epochs (pause)"
+    assert "services behind zk_recipe never crash" in str(found)
 
 
 def test_costs_agree_with_the_closed_forms(three: Comparison) -> None:
@@ -510,7 +583,7 @@ def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) 
     assert FAMILIAR["raft"] == ("medium", "strong", "medium")
     assert list(familiar["claimed complexity (not measured)"]) == ["low", "medium"]
     assert familiar.loc["bully", "runs with two leaders in one epoch"] == "no epochs"
-    assert familiar.loc["raft", "runs with two leaders in one epoch"] == "0 % [0, 16.1]"
+    assert familiar.loc["raft", "runs with two leaders in one epoch"] == "0 % [0, 16]"
     assert str(three.orders["bully"]).endswith(" n^2")
     for name in familiar.index:
         for column, metric, fault, unit in (
@@ -522,7 +595,8 @@ def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) 
             figures = [float(text) for text in re.findall(r"[\d.]+", familiar.loc[name, column])]
             exact = [unit * figure for figure in (one.value, one.low, one.high)]
             exact = [figure for figure in exact if not math.isnan(figure)]
-            assert figures == pytest.approx(exact, rel=5e-3), (name, column)
+            error = np.nan_to_num(unit * (one.high - one.low)) / 4
+            assert figures == pytest.approx(exact, abs=error), (name, column)
     assert compare(["le_lann"], runs=1, trials=1, hours=1).familiar().empty
     with pytest.raises(ValueError, match="there is no 'beauty' of 'raft'"):
         three.measurement("raft", "beauty")
@@ -535,7 +609,7 @@ def test_a_comparison_accepts_another_cluster_size() -> None:
     assert seven.measurement("raft", "failover_ms_p50").nodes == 7
     assert seven.measurement("raft", "time_with_two_leaders", "partition").nodes == 7
     assert seven.measurement("le_lann", "first_messages").value == 49
-    assert "49 msgs" in seven.table().loc["le_lann", "performance"]
+    assert cell(seven, "le_lann", ": messages") == "49"
     assert list(seven.familiar().index) == ["raft"]
 
 
@@ -551,7 +625,7 @@ def test_the_plot_shows_every_protocol(three: Comparison) -> None:
     assert medians == sorted(medians)
     assert "ms" in axes[1].get_xlabel()
     bully = three.measurement("bully", "failover_messages", nodes=25).value
-    assert axes[2].texts[cost.index("bully")].get_text() == f"{bully:,.0f}   (n²)"
+    assert axes[2].texts[cost.index("bully")].get_text() == f"{bully:.0f}   (n²)"
     assert "two leaders at once in 2 of" in axes[0].get_title(loc="left")
     assert "5 nodes, 20 runs" in axes[0].texts[-1].get_text()
     with pytest.raises(ValueError, match="must be three axes"):
@@ -581,7 +655,7 @@ def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> 
     assert (failover.value, failover.at_least, failover.censored) == (200 * 400, True, 7)
     assert stuck.measurement(unstarted, "first_ms_p50").text("ms") == "> 80,000 ms"
     for name in (deaf, unstarted):
-        assert stuck.table().loc[name, "performance"].count("> ") == 3
+        assert " ".join(stuck.table().filter(like="performance").loc[name]).count("> ") == 3
     assert str(stuck).count("7 of 7 failovers") == 2
 
 
@@ -646,11 +720,39 @@ def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
 
 @pytest.mark.parametrize(
     ("share", "text"),
-    [(0, "0"), (1e-9, "< 0.01"), (0.00009, "< 0.01"), (0.0123, "1.23"), (1, "100"),
-     (0.99999, "> 99.99"), (0.9995, "99.95")],
+    [(0, "0"), (1e-9, "< 0.01"), (0.00009, "< 0.01"), (0.00123, "0.1"), (0.384, "38"), (1, "100"),
+     (0.99999, "> 99.99"), (0.9995, "99.95"), (0.996, "99.6")],
 )  # fmt: skip
-def test_a_small_share_is_not_printed_as_zero(share: float, text: str) -> None:
-    assert share_text(share) == text
+def test_a_share_is_never_rounded_to_none_or_all(share: float, text: str) -> None:
+    one = Estimate(share, max(share - 0.05, 0), min(share + 0.05, 1), 100, 0)
+    assert percent_text(one) == f"{text} %"
+
+
+@pytest.mark.parametrize(
+    ("numbers", "bare", "with_interval"),
+    [
+        ((4160, 4052, 4301), "4200", "4200 [4100, 4300]"),
+        ((4160, 3100, 5400), "4000", "4000 [3000, 5000]"),
+        ((6.9, 3.4, 10.4), "7", "7 [3, 10]"),
+        ((6.94, 6.91, 6.98), "6.9", "6.94 [6.91, 6.98]"),
+        ((7038, 6800, math.inf), "7000", "7000 [6800, inf]"),
+        ((0, 0, 0.37), "0", "0 [0, 0.4]"),
+        ((19, math.nan, math.nan), "19", "19"),
+    ],
+)
+def test_a_number_has_only_the_digits_that_its_interval_supports(
+    numbers: tuple[float, float, float], bare: str, with_interval: str
+) -> None:
+    one = Estimate(*numbers, 100, 0)
+    assert (number_text(one), number_text(one, interval=True)) == (bare, with_interval)
+
+
+def test_messages_are_whole_and_a_lower_bound_is_rounded_down() -> None:
+    for mean in (0.01, -0.01):
+        assert number_text(Estimate(mean, -0.05, 0.05, 200, 0), whole=True) == "0"
+    assert number_text(Estimate(625, math.nan, math.nan, 200, 0), whole=True) == "625"
+    assert number_text(Estimate(1990, 1985, math.inf, 200, 5, at_least=True)) == "> 1900"
+    assert range_text(Estimate(0, 0, 0.37, 10, 0)) == "0 to 0.4"
 
 
 @pytest.mark.parametrize("patience_ms", [60, 150, 1000])
@@ -721,7 +823,7 @@ def test_the_label_of_a_fault_names_all_that_it_includes(three: Comparison) -> N
         injected = repr(fault.during(FaultContext(T, 60 * T, 5, 5, 1)))
         for kind in ("partition", "crash", "pause", "drift"):
             assert (kind in label.get_text()) == (kind in injected), (fault.name, kind)
-    assert "partition" in str(three.table().loc["bully", "uniqueness"])
+    assert "partition" in cell(three, "bully", "two leaders")
 
 
 def test_the_labelled_failover_times_have_tick_marks(three: Comparison) -> None:

@@ -56,6 +56,7 @@ class FaultClass:
         once_text: What happens to a protocol that elects once, in words.
         once: Returns the `Cluster` arguments that inject the fault once, during an election.
         together_with: The other kinds of fault that ``during`` injects as well.
+        long_name: What tables and charts call the fault, if ``name`` is too short to explain it.
     """
 
     name: str
@@ -64,11 +65,17 @@ class FaultClass:
     once_text: str
     once: Callable[[FaultContext], dict[str, Any]]
     together_with: tuple[str, ...] = ()
+    long_name: str = ""
+
+    @property
+    def once_label(self) -> str:
+        """The fault that ``once`` injects, as tables name it."""
+        return self.long_name or self.name
 
     @property
     def label(self) -> str:
         """All faults that ``during`` injects, as tables and charts name them."""
-        return " + ".join((self.name, *self.together_with))
+        return " + ".join((self.once_label, *self.together_with))
 
 
 def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
@@ -201,6 +208,7 @@ FAULTS: dict[str, FaultClass] = {
             "3 % of the messages take about as long as two elections",
             lambda given: {"actions": _late_links(given)},
             together_with=("partition", "crash"),
+            long_name="late messages",
         ),
         FaultClass(
             "partition",
@@ -225,6 +233,7 @@ FAULTS: dict[str, FaultClass] = {
             "every clock runs up to 20 % fast or slow",
             lambda given: {"machine": _DRIFTING_MACHINE},
             together_with=("partition", "crash"),
+            long_name="clock drift",
         ),
     )
 }

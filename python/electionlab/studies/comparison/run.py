@@ -11,7 +11,7 @@ import html
 import itertools
 import math
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 from electionlab._util.call_errors import explained
@@ -25,8 +25,15 @@ from electionlab.protocols.presets import Preset
 from electionlab.studies.comparison.costs import Growth
 from electionlab.studies.comparison.equal_conditions import by_value, differences, read_subjects
 from electionlab.studies.comparison.faults import CRASHES, FAULTS
-from electionlab.studies.comparison.measurement import Measurement, frame_of
+from electionlab.studies.comparison.measurement import (
+    Measurement,
+    frame_of,
+    number_text,
+    percent_text,
+    range_text,
+)
 from electionlab.studies.comparison.runner import STEPS, Plan, ProtocolBenchmark
+from electionlab.studies.comparison.settings import actors_of
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -46,46 +53,33 @@ FAMILIAR: dict[str, tuple[str, str, str]] = {
 T = TypeVar("T")
 Given: TypeAlias = str | Preset | Protocol | UserProtocol | type[Protocol] | type[UserProtocol]
 
-# The columns of the table, each with what its cells hold and with its definition.
-_REQUIREMENTS = {
-    "uniqueness": (
-        "two leaders",
-        "share of the time with two leaders, under the worst of these faults: "
-        + "; ".join(fault.label for fault in FAULTS.values()),
-    ),
-    "liveness": (
-        "recovered",
-        "share of the runs in which all nodes agree after the faults, under the worst of them",
-    ),
-    "fault tolerance": (
-        "time agreed",
-        "share of the time in which all live nodes follow one leader, while random nodes crash. "
-        "This is not safety: Bully can score higher than Raft here, although a partition gives it "
-        "two leaders that both keep working.",
-    ),
-    "performance": (
-        "p50 / p95, cost",
-        "time from a leader's crash until all agree (median / 95th percentile), and the mean "
-        "number of extra messages that the failover causes. Routine heartbeats, renewals and polls "
-        "do not count.",
-    ),
-    "stability": (
-        "changes",
-        "leader changes per hour of rare crashes, pauses, partitions and losses",
-    ),
-}
-_ONCE = (
-    "* elects, or chooses a value, only once. Uniqueness is the share of the runs that end with "
-    "two winners, fault tolerance the share that agree despite a crash, and performance is that "
-    "of the cold start."
+# The columns of the table, each with its requirement and with what its cells hold. A protocol that
+# elects only once has no failover and no time with a leader, so it needs other columns.
+_COLUMNS = (
+    ("uniqueness", "time with two leaders, and their\nterms or epochs (worst fault)"),
+    ("liveness", "runs that\nrecover"),
+    ("fault tolerance", "time with a\nleader while\nnodes crash"),
+    ("performance", "failover time,\nmedian / p95"),
+    ("performance", "extra\nmessages"),
+    ("stability", "leader\nchanges\nper hour"),
 )
+_COLUMNS_ONCE = (
+    ("uniqueness", "runs that end\nwith two winners"),
+    ("liveness", "runs that end in\nagreement (worst fault)"),
+    ("fault tolerance", "runs that agree\ndespite a crash"),
+    ("performance", "election time,\nmedian / p95"),
+    ("performance", "messages"),
+)
+_MAX_CELL_WIDTH = 36
+# If several faults are equally bad, a cell names the simplest.
+_SIMPLEST_FIRST = sorted(FAULTS, key=lambda fault: len(FAULTS[fault].together_with))
 
 
 @explained
 class Comparison:
     """The result of `compare`, which holds the measurements of several protocols.
 
-    ``print`` shows one table of the five requirements of an election. Other cluster sizes and
+    ``print`` shows a table of the five requirements of an election. Other cluster sizes and
     stale writes are not in that table, so they are measured when something first needs them, such
     as `plot`, `orders` or `to_frame`. That takes about twice as long as the table did.
 
@@ -189,32 +183,33 @@ class Comparison:
         """
         if not self.fails_over(protocol):
             return self._ending_text(protocol, fault)
+        word = self._benchmarks[protocol].subject.about["epoch_word"]
         both = self.measurement(protocol, "runs_with_two_leaders_at_once", fault)
         epoch = self.measurement(protocol, "runs_with_two_leaders_in_one_epoch", fault)
         agree = self.measurement(protocol, "runs_that_agree_again", fault)
         share = self.measurement(protocol, "time_with_two_leaders", fault)
         splits = self.measurement(protocol, "two_leaders_at_once_per_h", fault)
         if both.value > 0 and share.value > 0:
-            words = f"two leaders {_percent_text(share)} of the time"
+            words = f"two leaders {percent_text(share, interval=True)} of the time"
         elif both.value > 0:
             words = "two leaders for an instant" + (" after waking" if fault == "pause" else "")
-            words += f", {_measurement_text(splits)} per hour"
+            words += f", {splits} per hour"
         elif self.measurement(protocol, "leader_changes_per_h", fault).value == 0:
             words = "not tested: the leader never changed"
         else:
-            words = f"one leader (two in {_percent_text(both)} of the runs)"
+            words = f"one leader (two in {percent_text(both, interval=True)} of the runs)"
         if both.value > 0 and not math.isnan(epoch.value):
             words += (
-                ", one per epoch"
+                f", one per {word}"
                 if epoch.value == 0
-                else f", in the same epoch in {_percent_text(epoch)} of the runs"
+                else f", in the same {word} in {percent_text(epoch, interval=True)} of the runs"
             )
         unfenced = ("stale_writes_per_1000_fencing_none", fault)
         fencing = self._benchmarks[protocol].fencing
         if any((one.metric, one.fault) == unfenced and one.value > 0 for one in fencing):
             words += "; stale writes"
         if agree.value < 1:
-            words += f"; {_percent_text(agree)} of the runs agree afterwards"
+            words += f"; {percent_text(agree, interval=True)} of the runs agree afterwards"
         return words
 
     def _ending_text(self, protocol: str, fault: str) -> str:
@@ -229,81 +224,128 @@ class Comparison:
             )
         }
         return ", ".join(
-            f"{words} {_percent_text(share)}"
+            f"{words} {percent_text(share, interval=True)}"
             for words, share in shares.items()
             if share.value > 0 or words in (one, "all agree")
         )
 
     def table(self) -> pd.DataFrame:
-        """Returns the printed table, with one row per protocol and one column per requirement.
+        """Returns the printed table, with one row per protocol.
 
-        The cells are texts. A value after ">" is a lower bound, because runs did not finish.
-        `to_frame` has the exact values and their intervals.
+        The cells are texts, rounded to the digits that the runs support. A value after ">" is a
+        lower bound, because runs did not finish. Protocols that elect only once have columns of
+        their own. `to_frame` has the exact values and their intervals.
         """
         import pandas as pd
 
-        rows = [[name, *self._cells(name)] for name in self.protocols]
-        return pd.DataFrame(rows, columns=["protocol", *_REQUIREMENTS]).set_index("protocol")
+        return pd.concat(self._frames()).loc[list(self.protocols)].fillna("-")
+
+    def _tables(self) -> list[tuple[str, Sequence[tuple[str, str]], dict[str, list[str]]]]:
+        """Returns a title, columns and rows for each kind of protocol that was compared."""
+        repeated = {n: self._cells(n) for n in self.protocols if self.fails_over(n)}
+        once = {n: self._cells_once(n) for n in self.protocols if not self.fails_over(n)}
+        tables = [("", _COLUMNS, repeated), ("elects only once", _COLUMNS_ONCE, once)]
+        return [(title, columns, rows) for title, columns, rows in tables if rows]
+
+    def _frames(self) -> list[pd.DataFrame]:
+        import pandas as pd
+
+        return [
+            pd.DataFrame(
+                rows.values(),
+                index=pd.Index(list(rows), name="protocol"),
+                columns=[": ".join(column).replace("\n", " ") for column in columns],
+            ).rename_axis(columns=title or None)
+            for title, columns, rows in self._tables()
+        ]
 
     def _cells(self, name: str) -> list[str]:
-        def worst(metric: str, ideal: float) -> Measurement:
-            found = (self.measurement(name, metric, fault) for fault in FAULTS)
-            return max(found, key=lambda one: abs(one.value - ideal))
-
-        def label(one: Measurement) -> str:
-            return FAULTS[one.fault].label if self.fails_over(name) else one.fault
-
-        def worst_text(metric: str, ideal: float) -> str:
-            one = worst(metric, ideal)
-            return f"{share_text(one.value)} %" + ("" if one.value == ideal else f" ({label(one)})")
-
-        def number(metric: str, fault: str = "") -> str:
-            one = self.measurement(name, metric, fault)
-            return one.sign + _three_digits(one.value)
-
-        def under_crashes(metric: str) -> str:
-            return f"{share_text(self.measurement(name, metric, 'crash').value)} %"
-
-        def performance(time: str, cost: str) -> str:
-            return f"{number(f'{time}_p50')} / {number(f'{time}_p95')} ms, {number(cost)} msgs"
-
-        if not self.fails_over(name):
-            return [
-                worst_text("runs_that_end_with_two_leaders", 0) + " *",
-                worst_text("runs_that_end_with_agreement", 1),
-                under_crashes("runs_that_end_with_agreement") + " *",
-                performance("first_ms", "first_messages") + " *",
-                "-",
-            ]
-        uniqueness = worst_text("time_with_two_leaders", 0)
-        if worst("time_with_two_leaders", 0).value == 0:
-            if (ever := worst("runs_with_two_leaders_at_once", 0)).value > 0:
-                uniqueness = f"instants ({label(ever)})"
-            elif worst("leader_changes_per_h", 0).value == 0:
-                uniqueness = "not tested"
         return [
-            uniqueness,
-            worst_text("runs_that_agree_again", 1),
-            under_crashes("time_in_agreement"),
-            performance("failover_ms", "failover_messages"),
-            number("leader_changes_per_h", "hour") + " /h",
+            self._uniqueness_text(name),
+            self._worst_text(name, "runs_that_agree_again", ideal=1),
+            percent_text(self.measurement(name, "time_led", "crash")),
+            *self._performance(name, "failover"),
+            range_text(self.measurement(name, "leader_changes_per_h", "hour")),
         ]
+
+    def _cells_once(self, name: str) -> list[str]:
+        return [
+            self._worst_text(name, "runs_that_end_with_two_leaders", ideal=0),
+            self._worst_text(name, "runs_that_end_with_agreement", ideal=1),
+            percent_text(self.measurement(name, "runs_that_end_with_agreement", "crash")),
+            *self._performance(name, "first"),
+        ]
+
+    def _performance(self, name: str, election: str) -> list[str]:
+        times = (number_text(self.measurement(name, f"{election}_ms_{q}")) for q in ("p50", "p95"))
+        messages = self.measurement(name, f"{election}_messages")
+        return [" / ".join(times) + " ms", number_text(messages, whole=True)]
+
+    def _worst_text(self, name: str, metric: str, *, ideal: float) -> str:
+        one = max(
+            (self.measurement(name, metric, fault) for fault in _SIMPLEST_FIRST),
+            key=lambda one: abs(one.value - ideal),
+        )
+        if one.value == ideal:
+            return percent_text(one)
+        fault = FAULTS[one.fault]
+        return f"{percent_text(one)} ({fault.label if self.fails_over(name) else fault.once_label})"
+
+    def _uniqueness_text(self, name: str) -> str:
+        def value(metric: str, fault: str) -> float:
+            return self.measurement(name, metric, fault).value
+
+        worst = max(
+            _SIMPLEST_FIRST,
+            key=lambda fault: (
+                value("time_with_two_leaders", fault),
+                value("runs_with_two_leaders_at_once", fault),
+                value("leader_changes_per_h", fault),
+            ),
+        )
+        text = self._two_leaders_text(name, worst)
+        overlapped = value("runs_with_two_leaders_at_once", worst) > 0
+        word = self._benchmarks[name].subject.about["epoch_word"]
+        in_one_epoch = sum(value("runs_with_two_leaders_in_one_epoch", fault) for fault in FAULTS)
+        if in_one_epoch > 0:
+            text += f", two led in one {word}"
+        elif overlapped:
+            text += ", no terms or epochs" if math.isnan(in_one_epoch) else f", different {word}s"
+        return f"{text} ({FAULTS[worst].label})" if overlapped else text
+
+    def _two_leaders_text(self, name: str, fault: str) -> str:
+        """Returns the share of the time with two leaders, for the table and the chart."""
+        if self.measurement(name, "runs_with_two_leaders_at_once", fault).value == 0:
+            has_changed = self.measurement(name, "leader_changes_per_h", fault).value > 0
+            return "not seen" if has_changed else "not tested"
+        share = self.measurement(name, "time_with_two_leaders", fault)
+        # A leader that wakes up may overlap with its successor for no simulated time at all.
+        return percent_text(share) if share.value else "< 0.01 %"
 
     def _notes(self) -> list[str]:
         """Returns the paragraphs below the table."""
-        notes = [f"{name}: {meaning}" for name, (_, meaning) in _REQUIREMENTS.items()]
-        one_per_epoch = [
-            name
-            for name in filter(self.fails_over, self.protocols)
-            if all(
-                self.measurement(name, "runs_with_two_leaders_in_one_epoch", fault).value == 0
-                for fault in FAULTS
-            )
-        ]
-        if one_per_epoch:
-            notes[0] += f". In {listed(one_per_epoch)}, no two leaders had the same epoch."
+        subjects = [each.subject for each in self._benchmarks.values()]
+        notes = []
+        if any(map(self.fails_over, self.protocols)):
+            notes += [
+                f"The faults are: {'; '.join(FAULTS[fault].label for fault in _SIMPLEST_FIRST)}. "
+                "A run recovers if all nodes agree on a leader after the faults end.",
+                "The time with a leader counts from the first agreement. A failover lasts from a "
+                "leader's crash until all agree. Leader changes are a 95 % interval, under rare "
+                "crashes, pauses, partitions and losses.",
+            ]
         if not all(map(self.fails_over, self.protocols)):
-            notes.append(_ONCE)
+            notes.append(
+                "A protocol that elects only once gets one fault during that election. Its time "
+                "and messages are measured without faults."
+            )
+        notes.append(
+            "Messages are a mean, without routine heartbeats, renewals and polls. A ring of n "
+            "nodes costs more than 2n, because several start at once and any acknowledgements "
+            "count too."
+        )
+        if served := [s.label for s in subjects if actors_of(s.protocol) > s.protocol.nodes]:
+            notes.append(f"The services behind {listed(served)} never crash.")
         for name in self.protocols:
             if unfinished := self._unfinished_text(name):
                 notes.append(f'{name}: {unfinished} did not finish; ">" marks a lower bound.')
@@ -313,13 +355,11 @@ class Comparison:
         return [f"Not on equal terms. {text}" for text in self.differences.values()]
 
     def __str__(self) -> str:
-        rows = [["", *_REQUIREMENTS], ["", *(unit for unit, _ in _REQUIREMENTS.values())]]
-        rows += [[name, *self._cells(name)] for name in self.protocols]
         above, below = (
             "\n".join(line for text in texts for line in wrapped(text, 104, indent="  "))
             for texts in ([*self._warnings(), self.heading], self._notes())
         )
-        return "\n\n".join((above, aligned(rows), below))
+        return "\n\n".join((above, *(_table_text(*table) for table in self._tables()), below))
 
     __repr__ = __str__
 
@@ -359,17 +399,15 @@ class Comparison:
                     "protocol": name,
                     "claimed complexity (not measured)": complexity,
                     "claimed consistency": consistency,
-                    "time with two leaders in partitions": _percent_text(both),
+                    "time with two leaders in partitions": percent_text(both, interval=True),
                     "runs with two leaders in one epoch": (
-                        "no epochs" if math.isnan(epoch.value) else _percent_text(epoch)
+                        "no epochs"
+                        if math.isnan(epoch.value)
+                        else percent_text(epoch, interval=True)
                     ),
                     "claimed speed": speed,
-                    "median failover time, ms": _measurement_text(
-                        self.measurement(name, "failover_ms_p50")
-                    ),
-                    "extra messages per failover": _measurement_text(
-                        self.measurement(name, "failover_messages")
-                    ),
+                    "median failover time, ms": str(self.measurement(name, "failover_ms_p50")),
+                    "extra messages per failover": str(self.measurement(name, "failover_messages")),
                 }
             )
         return pd.DataFrame(rows).set_index("protocol") if rows else pd.DataFrame()
@@ -384,10 +422,12 @@ class Comparison:
             f"{self.timeout_ms:g} ms: for example, a node crashes about every {every_ms / 1000:g} "
             f"s for {down_ms / 1000:g} s. "
         )
+        samples = [counted(self.trials, "election"), f"{counted(self.runs, 'run')} per fault"]
+        if timeouts:
+            samples.append(f"{self.hours} h of rare faults")
         return (times if timeouts else "") + (
-            f"{self._sizes_text}, {counted(self.trials, 'election')}, "
-            f"{counted(self.runs, 'run')} per fault and {self.hours} h of rare faults, from seed "
-            f"{self.seed}. to_frame() and --csv give all metrics, with 95 % confidence intervals."
+            f"{self._sizes_text}, {listed(samples)}, from seed {self.seed}. to_frame() and --csv "
+            "give all metrics, with 95 % confidence intervals."
         )
 
     @property
@@ -411,40 +451,26 @@ class Comparison:
     def _repr_html_(self) -> str:
         above = "".join(f"<p><b>{html.escape(text)}</b></p>" for text in self._warnings())
         below = "<br>".join(map(html.escape, self._notes()))
-        return f"{above}<p>{html.escape(self.heading)}</p>{self.table().to_html()}<p>{below}</p>"
+        tables = "".join(frame.to_html() for frame in self._frames())
+        return f"{above}<p>{html.escape(self.heading)}</p>{tables}<p>{below}</p>"
 
 
-def _measurement_text(one: Measurement) -> str:
-    """Formats a measurement with three digits, followed by its interval if that is known."""
-    if math.isnan(one.value):
-        return "none"
-    text = one.sign + _three_digits(one.value)
-    return (
-        text
-        if math.isnan(one.low)
-        else f"{text} [{_three_digits(one.low)}, {_three_digits(one.high)}]"
+def _table_text(
+    title: str, columns: Sequence[tuple[str, str]], rows: Mapping[str, Sequence[str]]
+) -> str:
+    """Lays out a table for a terminal, where a heading or a long cell takes several lines."""
+    header, previous = [[title]], ""
+    for requirement, meaning in columns:
+        header.append(["" if requirement == previous else requirement, *meaning.splitlines()])
+        previous = requirement
+
+    def lines(cell: str) -> list[str]:
+        return (cell.replace(" (", "\n(") if len(cell) > _MAX_CELL_WIDTH else cell).splitlines()
+
+    body = [[[name], *map(lines, cells)] for name, cells in rows.items()]
+    return aligned(
+        line for row in (header, *body) for line in itertools.zip_longest(*row, fillvalue="")
     )
-
-
-def _three_digits(value: float) -> str:
-    return f"{value:.0f}" if abs(value) >= 100 else f"{value:.3g}"
-
-
-def _percent_text(one: Measurement) -> str:
-    """Formats a share as a percentage, followed by its interval if that is known."""
-    text = f"{share_text(one.value)} %"
-    if math.isnan(one.low):
-        return text
-    return f"{text} [{share_text(one.low)}, {share_text(one.high)}]"
-
-
-def share_text(share: float) -> str:
-    """Formats a fraction as a percentage, without ever rounding it to 0 or to 100."""
-    if 0 < share < 0.0001:
-        return "< 0.01"
-    if 0.9999 < share < 1:
-        return "> 99.99"
-    return f"{100 * share:.3g}" if share < 0.999 else f"{100 * share:.4g}"
 
 
 @explained

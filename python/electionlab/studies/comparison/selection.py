@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -60,15 +61,19 @@ def trial(
     The faults are repaired at `end_ms`. The nodes then have `patience_ms` to agree on a leader.
 
     Returns:
-        The metrics of the run. ``two_share``, ``agreed_share`` and ``led_share`` are the shares of
-        the time under faults with two leaders, with agreement, and with a leader. ``splits`` counts
-        how often two nodes began to act as leader at once, even for an instant, and ``one_epoch``
-        says whether two led in the same epoch. ``recovered_ms`` is the time from the repair until
-        agreement, or until the timeout if ``recovered_ms_censored`` is set. ``changes`` counts
-        leader changes. ``led_1`` and so on count each node's lost leaderships, and ``sent_per_s``
-        is the message rate.
+        The metrics of the run. ``two_share`` is the share of the time under faults with two
+        leaders. ``agreed_share``, ``led_share`` and ``connected_share`` are the shares with
+        agreement, a leader and a connected leader. These three count from the first agreement, or
+        from the start if there was none. ``splits`` counts how often two nodes began to act as
+        leader at once, even for an instant, and ``one_epoch`` says whether two led in the same
+        epoch. ``recovered_ms`` is the time from the repair until agreement, or until the timeout if
+        ``recovered_ms_censored`` is set. ``changes`` counts leader changes. ``led_1`` and so on
+        count each node's lost leaderships, and ``sent_per_s`` is the message rate.
     """
     cluster = faulty_cluster(protocol, fault_arguments, network, seed)
+    # The cold start is no fault. It takes Raft a whole timeout, but Zab only a few messages.
+    has_agreed = cluster.run_until_leader(end_ms, agreed=True) and cluster.now < end_ms
+    cold_start = cluster.metrics if has_agreed else defaultdict(float)
     cluster.run(until=end_ms)
     metrics = cluster.metrics
     splits = _count_violations(cluster, "one_leader_at_a_time")
@@ -78,16 +83,23 @@ def trial(
     led = [0] * protocol.nodes
     for failover in metrics["failovers"]:
         led[cluster.labels.index(failover["leader"])] += 1
-    elapsed_ms, unconnected_ms = metrics["elapsed_ms"], metrics["no_connected_leader_ms"]
+    elapsed_ms = metrics["elapsed_ms"]
+
+    def uptime(downtime: str) -> float:
+        if metrics[downtime] is None:
+            return math.nan
+        down_ms = metrics[downtime] - cold_start[downtime]
+        return float(1 - down_ms / (elapsed_ms - cold_start["elapsed_ms"]))
+
     return {
         "two_share": metrics["split_brain_ms"] / elapsed_ms,
         "splits": splits,
         "one_epoch": _count_violations(cluster, "one_leader_per_epoch") > 0,
         "recovered_ms": recovered,
         "recovered_ms_censored": not found,
-        "agreed_share": 1 - metrics["no_agreed_leader_ms"] / elapsed_ms,
-        "led_share": 1 - metrics["no_leader_ms"] / elapsed_ms,
-        "connected_share": math.nan if unconnected_ms is None else 1 - unconnected_ms / elapsed_ms,
+        "agreed_share": uptime("no_agreed_leader_ms"),
+        "led_share": uptime("no_leader_ms"),
+        "connected_share": uptime("no_connected_leader_ms"),
         "changes": metrics["leader_changes"],
         "spurious_elections": metrics["spurious_elections"],
         "sent_per_s": metrics["messages"]["sent"] / (elapsed_ms / 1000),

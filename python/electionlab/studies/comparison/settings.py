@@ -148,6 +148,7 @@ def about_of(protocol: Protocol | UserProtocol) -> dict[str, Any]:
     fails_over = bool(protocol.timers) if protocol.fails_over is None else protocol.fails_over
     return {
         "epochs": protocol.epochs,
+        "epoch_word": protocol.epoch_word,
         "needs_fifo": protocol.needs_fifo,
         "fails_over": fails_over and protocol.facts["success"] == "leader",
     }
