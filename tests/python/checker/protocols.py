@@ -31,12 +31,12 @@ class MiniRaft(el.UserProtocol):
     def on_start(self, ctx: Any) -> None:
         if not self.forgets_vote:
             ctx.memory["vote"] = ctx.disk["vote"]
-        ctx.set_timer("election", 150, 300)
+        ctx.set_timer("election", (150, 300))
 
     def vote(self, ctx: Any, node: Any) -> None:
         ctx.memory["vote"] = ctx.disk["vote"] = node
         ctx.persist()
-        ctx.set_timer("election", 150, 300)
+        ctx.set_timer("election", (150, 300))
 
     def on_timer(self, ctx: Any, timer: str) -> None:
         if timer == "beat":
@@ -67,7 +67,7 @@ class MiniRaft(el.UserProtocol):
                 self.on_timer(ctx, "beat")
         elif message.kind == "Beat":
             ctx.memory.update(role="follower", leader=sender)
-            ctx.set_timer("election", 150, 300)
+            ctx.set_timer("election", (150, 300))
 
 
 class Stamps(el.UserProtocol):

@@ -122,7 +122,7 @@ class PythonRaft(el.UserProtocol):
         return ctx.memory["role"], ctx.memory["leader"], term
 
     def wait_for_leader(self, ctx: el.protocols.NodeContext) -> None:
-        ctx.set_timer("election", 150, 300)
+        ctx.set_timer("election", (150, 300))
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.initial_leader is not None:
@@ -249,7 +249,7 @@ class LeaseElection(el.UserProtocol):
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if self.kind(ctx) == "member":
-            ctx.set_timer("retry", 0, 20)
+            ctx.set_timer("retry", (0, 20))
         elif self.kind(ctx) == "lock" and ctx.disk["holder"]:
             ctx.set_timer("lease", self.LEASE_MS)  # it may have been renewed just before a crash
 
@@ -257,7 +257,7 @@ class LeaseElection(el.UserProtocol):
         lock, storage = ctx.members + 1, ctx.members + 2
         if timer in ("retry", "renew"):
             ctx.send(lock, "Acquire")
-            ctx.set_timer("retry", 20, 40)
+            ctx.set_timer("retry", (20, 40))
         elif timer == "work":
             ctx.send(storage, "Write", token=ctx.memory["token"])
             ctx.set_timer("work", 10)

@@ -255,7 +255,7 @@ class Watching(el.UserProtocol):
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("beat", 20)
         for peer in ctx.peers:
-            ctx.set_timer("suspect", 50, 60, about=peer)
+            ctx.set_timer("suspect", (50, 60), about=peer)
 
     def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         ctx.memory["expired"].append([timer, ctx.about])
@@ -271,7 +271,7 @@ class Watching(el.UserProtocol):
         assert ctx.about is None
         ctx.memory["suspected"] = [n for n in ctx.memory["suspected"] if n != sender]
         ctx.cancel_timer("suspect", about=sender)
-        ctx.set_timer("suspect", 50, 60, about=sender)
+        ctx.set_timer("suspect", (50, 60), about=sender)
 
     def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         trusted = [n for n in range(1, ctx.members + 1) if n not in ctx.memory["suspected"]]
@@ -699,11 +699,11 @@ BAD: dict[str, tuple[Callable[[el.protocols.NodeContext], Any], str]] = {
     "cast": (lambda ctx: ctx.broadcast("Pong"), "kind='Pong': did you mean 'Ping'"),
     "timer": (lambda ctx: ctx.set_timer("tock", 1), "timer='tock': did you mean 'tick'"),
     "cancel": (lambda ctx: ctx.cancel_timer("tock"), "timer='tock': did you mean 'tick'"),
-    "nan": (lambda ctx: ctx.set_timer("tick", math.nan), "min_ms=nan: must"),
-    "endless": (lambda ctx: ctx.set_timer("tick", 1, math.inf), "max_ms=inf: must"),
-    "before": (lambda ctx: ctx.set_timer("tick", -1), "min_ms=-1: must"),
-    "reversed": (lambda ctx: ctx.set_timer("tick", 5, 3), "max_ms=3: must be at least min_ms, 5"),
-    "span": (lambda ctx: ctx.set_timer("tick", "a"), "min_ms='a': must"),  # type: ignore[arg-type]
+    "nan": (lambda ctx: ctx.set_timer("tick", math.nan), "after_ms=nan: must"),
+    "endless": (lambda ctx: ctx.set_timer("tick", (1, math.inf)), "after_ms=inf: must"),
+    "before": (lambda ctx: ctx.set_timer("tick", -1), "after_ms=-1: must"),
+    "reversed": (lambda ctx: ctx.set_timer("tick", (5, 3)), r"after_ms=\(5, 3\): must"),
+    "span": (lambda ctx: ctx.set_timer("tick", "a"), "after_ms='a': must"),  # type: ignore[arg-type]
     "huge": (lambda ctx: ctx.set_timer("tick", 1e300), "timer=.*must be a number of milli"),
     "field": (lambda ctx: ctx.broadcast("Ping", what=object()), "Ping.what=<object"),
     "field nan": (lambda ctx: ctx.broadcast("Ping", x=math.nan), "Ping.x=nan: must be finite"),
@@ -1236,7 +1236,7 @@ def ticking(act: Callable[[Any], object], at: int = 1) -> Any:
             return 0
 
         def on_start(self, ctx: Any) -> None:
-            ctx.set_timer("tick", 1, 2)
+            ctx.set_timer("tick", (1, 2))
 
         def on_timer(self, ctx: Any, timer: str) -> None:
             ctx.memory += 1

@@ -830,7 +830,7 @@ class Hostile(el.UserProtocol):
         return {"leader": 0}
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
-        ctx.set_timer("go", 10, 50)
+        ctx.set_timer("go", (10, 50))
 
     def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         if ctx.node <= ctx.members:

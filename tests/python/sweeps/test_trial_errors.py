@@ -23,7 +23,7 @@ class RarelyFails(el.UserProtocol):
         return "follower", None, 0
 
     def on_start(self, ctx: Any) -> None:
-        ctx.set_timer("fail", 1, 3000)
+        ctx.set_timer("fail", (1, 3000))
         ctx.set_timer("rescue", 9)
 
     def on_timer(self, ctx: Any, timer: str) -> None:

@@ -70,7 +70,7 @@ class YourRaft(UserProtocol):
 
     def on_start(self, ctx: NodeContext) -> None:
         """Starts the election timer."""
-        ctx.set_timer("election", 150, 300)
+        ctx.set_timer("election", (150, 300))
 
     def on_timer(self, ctx: NodeContext, timer: str) -> None:
         """Runs for election in the next term."""
@@ -83,7 +83,7 @@ class YourRaft(UserProtocol):
         ctx.broadcast("RequestVote", term=term)
         state["elections"] += 1
         if state["elections"] < _ELECTIONS[ctx.node]:
-            ctx.set_timer("election", 150, 300)
+            ctx.set_timer("election", (150, 300))
 
     def on_message(self, ctx: NodeContext, sender: int, message: Message) -> None:
         """Handles a request with the student's function, and counts the replies."""
