@@ -31,6 +31,7 @@ from electionlab.cli.options import (
     NodeOptions,
     Nodes,
     PlotFile,
+    SaveFile,
     Seed,
     Threads,
     options_from,
@@ -155,11 +156,7 @@ def run(
     show_routine: ShowRoutine = False,
     quiet: Quiet = False,
     plot: PlotFile = None,
-    trace: Annotated[
-        Path | None,
-        typer.Option("--trace", metavar="FILE", help="Save the run as a trace file."),
-        _PROTOCOL_HEADING,
-    ] = None,
+    save: Annotated[SaveFile, _PROTOCOL_HEADING] = None,
     rewrite: Annotated[
         bool,
         typer.Option("--rewrite", help="Update the files with the actual output."),
@@ -180,7 +177,7 @@ def run(
       electionlab run raft --nodes 5 --crash leader@500ms --seed 7
       electionlab run raft -o election_timeout_ms=150:155 --delay 1:3 --loss 0.01 --until 2s
       electionlab run bully -n 4 --partition 1,2/3,4@300ms --heal 900ms --until 2s --quiet
-      electionlab run ring --crash 3@200ms:500ms --plot ring.png --trace ring.jsonl
+      electionlab run ring --crash 3@200ms:500ms --plot ring.png --save ring.jsonl
       electionlab run kubernetes -n 3 --pause leader@10s:30s --quiet
       electionlab run raft --pause leader@300ms:400ms --json
       electionlab run raft_log -n 3 --command 'leader@1s Propose value=7' -o 2.pre_vote=true
@@ -213,7 +210,7 @@ def run(
             raise
         report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
     refuse_options(context, "a protocol", _SCENARIOS_HEADING)
-    check_output_files(plot=plot, trace=trace)
+    check_output_files(plot=plot, save=save)
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
     network = with_links(network, link)
@@ -255,8 +252,8 @@ def run(
             typer.echo(
                 f"Warning: the run ended before --{kind} at {significant(at_ms)} ms", err=True
             )
-    if trace is not None:
-        write_file("trace", trace, cluster.trace.save)
+    if save is not None:
+        write_file("save", save, cluster.trace.save)
     if not as_json and (note := preset_note(target)):
         typer.echo(note)
     report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)

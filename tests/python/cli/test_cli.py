@@ -165,7 +165,7 @@ def test_run_saves_a_plot_in_the_format_of_the_file_suffix(suffix: str, starts: 
 
 
 def test_a_saved_trace_prints_the_same_run() -> None:
-    output = call("run", "ring", "--crash", "leader@500ms", "--trace", "ring.jsonl").stdout
+    output = call("run", "ring", "--crash", "leader@500ms", "--save", "ring.jsonl").stdout
     assert call("run", "ring.jsonl").stdout == output
     run = document("run", "ring", "--crash", "leader@500ms")
     assert document("run", "ring.jsonl") == run
@@ -176,12 +176,12 @@ def test_a_saved_trace_prints_the_same_run() -> None:
 
 def test_replay_of_a_run_without_leader_exits_1() -> None:
     lost = ["run", "raft", "-n", "2", "--crash", "leader@500ms", "--until", "1s"]
-    call(*lost, "--trace", "lost.jsonl", code=1)
+    call(*lost, "--save", "lost.jsonl", code=1)
     call("run", "lost.jsonl", code=1)
 
 
 def test_bad_trace_files_are_refused() -> None:
-    call("run", "raft", "-q", "--trace", "good.jsonl")
+    call("run", "raft", "-q", "--save", "good.jsonl")
     good = Path("good.jsonl").read_bytes()
     bad = {
         "empty": b"",
@@ -307,8 +307,8 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("run raft --heal x", "--heal 'x'"),
         ("run raft --plot x.foo", "--plot 'x.foo': must end in one of .png, .svg, .pdf"),
         ("run raft --plot no/x.png", f"--plot {str(Path('no/x.png'))!r}: there is no folder 'no'"),
-        ("run raft --trace no/x", f"--trace {str(Path('no/x'))!r}: there is no folder 'no'"),
-        ("run raft --trace .", "--trace '.': must be a file, not a folder"),
+        ("run raft --save no/x", f"--save {str(Path('no/x'))!r}: there is no folder 'no'"),
+        ("run raft --save .", "--save '.': must be a file, not a folder"),
         (
             "study fig16 --model x",
             "--model='x': must be one of fitted, constant, constant_whole_ms",
@@ -378,7 +378,7 @@ def test_the_names_of_stories_cases_and_exhibits_are_all_distinct() -> None:
 
 
 def test_a_protocols_name_never_means_a_file() -> None:
-    saved = call("run", "ring", "--trace", "raft").stdout
+    saved = call("run", "ring", "--save", "raft").stdout
     assert call("run", "raft").stdout.startswith("Raft(")
     assert call("run", "./raft").stdout == saved
 
@@ -492,13 +492,13 @@ def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
 @pytest.mark.slow
 def test_the_plot_and_the_trace_cannot_be_saved_to_the_same_file() -> None:
     result = subprocess.run(
-        [sys.executable, "-m", "electionlab", "run", "raft", "--plot", "a.png", "--trace", "a.png"],
+        [sys.executable, "-m", "electionlab", "run", "raft", "--plot", "a.png", "--save", "a.png"],
         capture_output=True,
         text=True,
         check=False,
     )
     assert result.returncode == 2
-    assert result.stderr == "error: --trace 'a.png': must differ from the --plot file\n"
+    assert result.stderr == "error: --save 'a.png': must differ from the --plot file\n"
     assert not Path("a.png").exists()
 
 
@@ -508,7 +508,7 @@ def test_run_takes_addresses_as_labels() -> None:
             "run raft -n 10.0.0.1,db.example:2379,::1 --initial-leader ::1 --crash ::1@100ms:1s "
             "--partition 10.0.0.1,db.example:2379/::1@200ms --heal 1s --until 1s "
             "--link '10.0.0.1/::1 delay=2ms' "
-            "-o db.example:2379.election_timeout_ms=90:95 --trace run.jsonl"
+            "-o db.example:2379.election_timeout_ms=90:95 --save run.jsonl"
         )
     )
     assert "db.example:2379" in output.stdout

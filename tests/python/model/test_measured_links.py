@@ -48,7 +48,7 @@ def test_tcp_gives_up_if_every_packet_is_lost() -> None:
 
 def test_a_saved_run_keeps_a_link_that_turns_retransmission_off(tmp_path: Path) -> None:
     path = str(tmp_path / "run.jsonl")
-    words = "run raft -q --until 3s --loss 0.1 --retransmit 20ms --delay p50=2,p99=9 --trace"
+    words = "run raft -q --until 3s --loss 0.1 --retransmit 20ms --delay p50=2,p99=9 --save"
     ran = CliRunner().invoke(app, [*words.split(), path, "--link", "1/2,3,4,5 retransmit=0"])
     assert ran.exit_code == 0, ran.output
     assert "drop" in set(el.Cluster.load(path).trace.to_frame().kind)
