@@ -177,6 +177,16 @@ class _LazyMessage:
         return str, (str(self),)
 
 
+def public_paths() -> dict[str, str]:
+    """Returns the path of each public name below the package, such as "checker.Bounds"."""
+    paths = {
+        each: f"{home}.{each}"
+        for home in _NAMESPACES
+        for each in importlib.import_module(f"electionlab.{home}").__all__
+    }
+    return paths | {each: each for each in dir(sys.modules["electionlab"])}
+
+
 def public_module(module: str, **elsewhere: str) -> None:
     """Makes a module list only its public names, and suggest one for an unknown attribute.
 
@@ -204,12 +214,7 @@ def public_module(module: str, **elsewhere: str) -> None:
 
     def message(name: str) -> str:
         start = "" if module == "electionlab" else "electionlab."
-        paths = {
-            each: f"{start}{home}.{each}"
-            for home in _NAMESPACES
-            for each in importlib.import_module(f"electionlab.{home}").__all__
-        }
-        paths |= {each: start + each for each in dir(sys.modules["electionlab"])}
+        paths = {each: start + path for each, path in public_paths().items()}
         return str(no_attribute(f"module {module!r}", name, dir(this), paths | elsewhere))
 
     vars(this)["__getattr__"] = __getattr__

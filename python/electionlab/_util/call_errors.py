@@ -7,6 +7,7 @@ Python's own errors may name an internal function, and they do not list the vali
 
 from __future__ import annotations
 
+import dataclasses
 import functools
 import inspect
 import numbers
@@ -17,7 +18,7 @@ import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ParamSpec, TypeVar, cast
 
-from electionlab._util.attributes import suggest_attributes
+from electionlab._util.attributes import public_paths, suggest_attributes
 from electionlab._util.validation import meant
 
 P = ParamSpec("P")
@@ -105,18 +106,19 @@ def _signature_mismatch(
     names = [p.name for p in taken if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
     created = args[0] if function.__name__ == "__init__" else None
     args = args[1:] if "self" in signature.parameters else args
+    placed = [p.name for p in taken if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
     for argument, value in given.items():
         if argument not in names and not any(p.kind is p.VAR_KEYWORD for p in taken):
             if hint := attribute_hint(created, argument):
                 return f"{argument}={value!r}: {hint}"
             if not names:
                 return f"{argument}={value!r}: {name} takes no arguments"
-            if home := _keyword_hint(function, argument, value, (*args, *given.values())):
+            values, filled = (*args, *given.values()), placed[: len(args)]
+            if home := _keyword_hint(function, argument, value, values, filled, placed):
                 return f"{argument}={value!r}: {name} takes it as part of another argument: {home}"
             # `check` and `soak` take an amount of faults, so users try that word for actions.
             guess = "actions" if argument == "faults" and "actions" in names else argument
             return f"{argument}={value!r}: {meant(guess, names, f'{name} takes')}"
-    placed = [p.name for p in taken if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
     if len(args) > len(placed):
         others = [each for each in names if each not in placed]
         if "ax" in others and isinstance(args[len(placed)], (str, os.PathLike)):
@@ -127,7 +129,10 @@ def _signature_mismatch(
         )
     for argument in placed[: len(args)]:
         if argument in given:
-            return f"{argument}={given[argument]!r}: is given twice"
+            return (
+                f"{argument}={given[argument]!r}: is also given by position, because the order is "
+                f"{name}({', '.join(placed)})"
+            )
     missing = [
         p.name
         for p in taken
@@ -152,19 +157,31 @@ def attribute_hint(owner: object, name: str) -> str:
 
 
 def _keyword_hint(
-    function: Callable[..., Any], keyword: str, value: Any, given: Sequence[Any]
+    function: Callable[..., Any],
+    keyword: str,
+    value: Any,
+    given: Sequence[Any],
+    filled: Sequence[str],
+    placed: Sequence[str],
 ) -> str:
     """Shows how to pass an unknown keyword that belongs to one of the function's other arguments.
 
-    Returns "" if it belongs to none of them.
+    ``placed`` are the parameters that can be given by position, and ``filled`` those that were.
+    Returns "" if the keyword belongs to no argument.
     """
     parameters = inspect.signature(function).parameters
     for argument, parameter in parameters.items():
         kind = _annotation(function, parameter)
         for each in typing.get_args(kind) or [kind]:
-            for field in (keyword, keyword.removeprefix("max_")):
-                if field in getattr(each, "__dataclass_fields__", ()):
-                    return f"{argument}={each.__name__}({field}={value!r})"
+            for field in {keyword, keyword.removeprefix("max_")} & _optional_fields(each):
+                # Nobody has checked the user's value, so the hint must not recommend it.
+                made = f"el.{public_paths()[each.__name__]}({field}=...)"
+                if argument not in filled:
+                    return f"{argument}={made}"
+                listed = ", ".join(made if name == argument else name for name in placed)
+                return f"{function.__name__}({listed})"
+    if keyword == "horizon_ms" and "experiment" in parameters:
+        return "experiment=el.experiments.leader_crash(horizon_ms=...)"
     if keyword in ("at", "at_ms") and function.__module__ == "electionlab.actions":
         return f"at({value!r}, el.actions.{function.__name__}(...))"
     protocol = next((each for each in given if hasattr(type(each), "engine_name")), None)
@@ -172,6 +189,14 @@ def _keyword_hint(
         swept = f"over={{{keyword!r}: [...]}} or " if "over" in parameters else ""
         return f"{swept}{type(protocol).__name__ if protocol else 'Raft'}({keyword}=...)"
     return ""
+
+
+def _optional_fields(kind: Any) -> set[str]:
+    """Returns the fields of a public dataclass, if any one of them is enough to create it."""
+    if not dataclasses.is_dataclass(kind) or getattr(kind, "__name__", "") not in public_paths():
+        return set()
+    fields = inspect.signature(cast(type, kind)).parameters
+    return set() if any(p.default is p.empty for p in fields.values()) else set(fields)
 
 
 def _annotation(function: Callable[..., Any], parameter: inspect.Parameter) -> Any:

@@ -267,11 +267,11 @@ def idle_bounds(result: CheckResult) -> list[str]:
 #: How a suggestion writes the arguments of `check`. "prefix" goes before an argument's bare name.
 ARGUMENTS = {
     "bounds": "bounds and faults",
-    "copies": "copies=1",
-    "elections": "elections=2",
+    "copies": "copies=1 in the bounds",
+    "elections": "elections=2 in the bounds",
     "fifo": "network='fifo'",
     "reduction": "reduction='full'",
-    "timing": "timing",
+    "timing": "timing=el.checker.Timing()",
     "until": "the timing an until_ms",
     "walks": "search='walks'",
     "prefix": "",

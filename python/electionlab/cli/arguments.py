@@ -5,6 +5,7 @@ Each function raises a ValueError that names the argument and what it must be.
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import dataclasses
 import json
@@ -153,10 +154,11 @@ def _parse_option(protocol: Protocol, text: str) -> tuple[str, Any]:
         return name, delay_like(f"--option {name}", value)
     if kind == "choice":
         return name, value
-    try:
-        return name, json.loads(value)
-    except ValueError:
-        raise ValueError(f"{name}={value}: must be a {kind}, written as in JSON") from None
+    # The engine's errors recommend values as Python writes them, so JSON alone is not enough.
+    for parse in (json.loads, ast.literal_eval):
+        with contextlib.suppress(ValueError, TypeError, SyntaxError, MemoryError, RecursionError):
+            return name, parse(value)
+    return name, value
 
 
 def nodes_of(text: str) -> int | list[int | str]:

@@ -43,9 +43,11 @@ def request(
     built_in = isinstance(protocol, Protocol)
     known = _command_names(protocol.about) if isinstance(protocol, Protocol) else protocol.commands
     if name == "Propose" and isinstance(protocol, Protocol) and "values" in protocol.options:
+        first = protocol.labels[0]
         raise ValueError(
-            f"{method}: {type(protocol).__name__} chooses a single value, so give each node its "
-            "value first, as in values={1: 'x'}, and then let it propose with start_election(1)"
+            f"{method}: {type(protocol).__name__} chooses a single value, which a proposer must "
+            f"have from the start. Run protocol.replace(values={ {first: 'x'} }, "
+            f"proposers={[first]}), and let that node propose with start_election({first!r})"
         )
     if name not in known:
         able = [cls.__name__ for cls in PROTOCOLS.values() if name in _command_names(cls.about)]

@@ -293,7 +293,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("run raft -o foo=1", "foo=1: raft has no such option; it has election_timeout_ms"),
         ("run raft -o foo", "--option 'foo': must be NAME=VALUE"),
         ("run raft -o tick_ms=a", "--option tick_ms 'a': must be a duration"),
-        ("run raft -o logs=x", "logs=x: must be a list"),
+        ("run raft -o logs=x", "logs='x': must be a list"),
         ("run raft -o timeout_policy=nix", "timeout_policy='nix': must be one of 'redrawn'"),
         ("run raft --crash 9@5ms", "crash.node=9: must be a node from 1 to 5"),
         ("run raft --crash leader", "--crash 'leader': must be NODE@TIME"),

@@ -87,7 +87,7 @@ def test_an_earlier_result_stays_if_it_has_other_trials(
         ("--plot p.png --x nodes --pool loss", "'loss'"),
         ("--plot p.png --x nodes --y nodes", "y="),
         ("--plot p.png --x heartbeat_interval_ms", "40 curves"),
-        ("--plot p.png --x nodes --y heartbeat_interval_ms", "twice"),
+        ("--plot p.png --x nodes --y heartbeat_interval_ms", "also varies"),
         ("--metric messages", "'messages'"),
         ("--metric leader", "leader"),
     ],

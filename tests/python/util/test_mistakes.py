@@ -227,7 +227,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("swept().agreed_ms", AttributeError, "column("),
     # Checks
     ("el.check(c)", ValueError, "protocol"),
-    ("el.check(el.Raft(2), crashes=1)", ValueError, "faults=Budget(crashes=1)"),
+    ("el.check(el.Raft(2), crashes=1)", ValueError, "faults=el.checker.Budget(crashes=...)"),
     ("el.check(el.Raft(2), {'mine': lambda state: False}).violated", WORKS, ""),
     ("bool(checked())", UsageWarning, "proved violated"),
     ("checked().ok", AttributeError, "proved violated"),
