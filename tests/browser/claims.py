@@ -151,6 +151,11 @@ def takes_lease(e: Event, node: int, holder: int) -> bool:
     return holders == [holder] and bool(e.found("send", node=node, message_kind="Update"))
 
 
+def reaches_service(e: Event) -> bool:
+    service = len(e.members) + 1
+    return service not in e.nodes or (e.nodes[service].role == "service" and e.reach(service) > 0)
+
+
 WHO = r"(Node \d|The [a-zA-Z ]+?)"
 #: Each claim is a pattern and a check of one event. Numbers, also in words, are passed as such.
 CLAIMS: dict[str, Callable[..., Any]] = {
@@ -203,6 +208,8 @@ CLAIMS: dict[str, Callable[..., Any]] = {
     r"^Node (\d) asks for votes, but it reaches only (\w+) of (\w+) nodes\.":
         lambda e, x, k, n: e.campaigns(x) and len(e.members) == n
         and len({(x, y) for y in e.live} - e.cuts) == k < e.majority,
+    r"^Node (\d) asks for votes, but it reaches no other voter\.":
+        lambda e, x: e.campaigns(x) and {(x, y) for y in e.live} - e.cuts == {(x, x)},
     r"It needs (\w+) votes\.": lambda e, k: k == e.majority,
     r"^Each node has one vote per term\. Node (\d) had not voted yet, so it says yes\.":
         lambda e, n: e.answers(n, True) and not e.voted(n, e.nodes[n].epoch),
@@ -260,6 +267,13 @@ LASTING_CLAIMS: dict[str, Callable[..., Any]] = {
     r"^Node (\d) .*(?:so it leads|becomes leader)\.": lambda e, n: n in e.leaders,
     r"[Nn]ode (\d) leads term (\d+)\.": lambda e, n, t: n in e.leaders and e.nodes[n].epoch == t,
     r"^Node (\d) keeps leading\. What happens if you crash it\?": lambda e, n: n in e.leaders,
+    r"^Nodes? (.*) keeps? leading\.": lambda e, who: set(e.ids(str(who))) <= set(e.leaders),
+    r"^Waiting will not help\.": lambda e: not e.leaders and (
+        max(map(e.reach, e.running), default=0) < e.majority or not reaches_service(e)),
+    r"What happens if you heal the network\?": lambda e: e.cuts,
+    r"What happens if you restart a node\?": lambda e: len(e.live) < len(e.members),
+    r"What happens if you (restart|resume) (the .*|node \d)\?": lambda e, verb, who:
+        e.nodes[e.ids(who)[0]].role == {"restart": "down", "resume": "paused"}[verb],
 }  # fmt: skip
 
 

@@ -134,6 +134,45 @@ def test_hurrying_with_next_does_not_crash_the_winner(browser: Any, hurry: str) 
 
 
 @pytest.mark.parametrize(
+    ("name", "crashed", "sides", "repair"),
+    [
+        ("raft", [3, 4, 5], [], "restart a node"),
+        ("raft", [1, 2, 3], [], "restart a node"),
+        ("zab", [3, 4, 5], [], "restart a node"),
+        ("multi_paxos", [5], [[1, 2], [3, 4, 5]], "heal the network"),
+        ("raft", [], [[1, 2], [3, 4, 5]], "heal the network"),
+        ("bully", [], [[1, 2], [3, 4, 5]], "heal the network"),
+        ("ring", [], [[1, 2], [3, 4, 5]], "heal the network"),
+        ("zk_recipe", [1, 2, 3, 4, 5], [], "restart a node"),
+        ("lease", [6], [], "restart the lease manager"),
+    ],
+)
+def test_next_ends_with_a_repair_to_try_if_the_nodes_cannot_agree(
+    browser: Any, name: str, crashed: list[int], sides: list[list[int]], repair: str
+) -> None:
+    cluster = el.Cluster(el.protocols.make_protocol(name, 5), seed=7, initial_leader=5)
+    cluster.run_for(100)
+    for node in crashed:
+        cluster.crash(node)
+    if sides:
+        cluster.partition(*sides)
+    with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
+        watched.show(Session(cluster), view="simple")
+        page = watched.page
+        skip_to(page, f"What happens if you {repair}?")
+        expect(page.locator(".el-main")).to_have_attribute("aria-disabled", "true")
+        shown = page.inner_text(".el-clock")
+        assert float(shown.removesuffix(" ms")) < 1500
+        skip(page)
+        assert page.inner_text(".el-clock") == shown
+        page.click(".el-play")
+        page.clock.run_for(5000)
+        assert page.inner_text(".el-clock") != shown
+        assert repair in caption(page)
+        assert not watched.errors
+
+
+@pytest.mark.parametrize(
     ("view", "target"), [("simple", ".el-split"), ("full", "[data-node='1'] .el-halo")]
 )
 def test_a_held_key_does_not_press_the_fault_that_takes_the_focus(

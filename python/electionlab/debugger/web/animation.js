@@ -25,7 +25,7 @@ export class RunAnimation {
         this.about = about;
         this.bookmarks = bookmarks; // a teacher's sentences, each attached to an event
         this.freeFrom = freeFrom; // the page generates its own sentences after this event
-        this.invitesCrash = true; // whether a sentence may ask the reader to crash the leader
+        this.invites = true; // whether a sentence may suggest a crash or a repair
         this.lastStep = undefined; // playback pauses after this event; see `lastStepOf`
         this.states = [];
         this.rows = [];

@@ -6,7 +6,7 @@
 
 import { epochShown, majorityOf, sidesOf } from "./animation.js";
 import { configurationOf, isJoint, membershipOf, newestConfiguration, votersOf } from "./cells.js";
-import { bisect } from "./elements.js";
+import { FAR_MS, bisect } from "./elements.js";
 import { isRoutine } from "./marks.js";
 import { AFTER_LAST_STEP } from "./steps.js";
 
@@ -136,6 +136,7 @@ function raft(run) {
             if (voters.length && noneIsPaused && near.length < majorityOf(voters)) {
                 const why = live.length < majorityOf(voters)
                     ? `only ${run.share(live, voters)} ${are(live)} alive`
+                    : near.every((n) => n === node) ? "it reaches no other voter"
                     : `it reaches only ${run.share(near, voters)}`;
                 return run.once(why, `Node ${name} asks for votes, but ${why}. It needs ` +
                     `${needs} votes.`);
@@ -360,6 +361,46 @@ function keepsLeading(run) {
         event < after.event || event >= end || nodes[leader].role === "leader");
 }
 
+// The causes of a diagnosis against which healing the network does nothing.
+const TOO_FEW_UP = ["nobody_up", "no_quorum", "service_down"];
+
+// The repair that the reader could try in this state, such as "heal the network".
+function repairOf(run, { nodes, cuts, diagnosis }) {
+    const verbs = { down: "restart", paused: "resume" };
+    const out = Object.keys(nodes).map(Number).filter((n) => verbs[nodes[n].role]);
+    if (cuts.length && !TOO_FEW_UP.includes(diagnosis.cause)) return "heal the network";
+    // Nothing works without the service, and a paused node is a surprise when it returns.
+    const node = out.find((n) => n > run.members.length) ??
+        out.find((n) => nodes[n].role === "paused");
+    return node ? `${verbs[nodes[node].role]} ${run.who(node)}` : out.length && "restart a node";
+}
+
+// A fault can keep the nodes from agreeing, while their timers keep the run going forever. Then the
+// sentences go on until every timer has run out once, and a last one says what to try.
+function ended(found, run) {
+    const { animation } = run, { states, rows, freeFrom, flight } = animation, end = states.at(-1);
+    const isScripted = Object.values(end.pending).some(({ kind }) => kind === "action");
+    if (!animation.ahead || end.event <= freeFrom || isScripted) return found;
+    const leaders = run.leaders(end), repair = repairOf(run, end);
+    const isHindered = leaders.length ? end.diagnosis.state !== "agreed" || end.cuts.length
+        : end.diagnosis.state === "impossible";
+    if (!repair || !isHindered) return found;
+    const outcome = (state) => String([state.diagnosis.state, state.broken, run.leaders(state)]);
+    const acted = Math.max(freeFrom, rows.findLast((row) => row.action)?.step ?? 0);
+    const since = states[1 + states.findLastIndex((state) =>
+        state.event < acted || outcome(state) !== outcome(end))];
+    const timers = Object.values(since.nodes).flatMap((node) => Object.values(node.timers))
+        .map((due) => animation.steps.momentOf(due)).filter((due) => due - since.now < FAR_MS);
+    const noticed = Math.max(since.now, ...timers) + 10 * flight;
+    if (noticed > end.now && !animation.complete) return found;
+    const kept = found.filter(({ at }) => at <= noticed);
+    const at = Math.max(since.now, ...kept.map((one) => one.at)) + 10 * flight;
+    const stays = !leaders.length ? "Waiting will not help."
+        : `${capital(run.group(leaders))} ${leaders.length > 1 ? "keep" : "keeps"} leading.`;
+    const text = animation.invites ? `${stays} What happens if you ${repair}?` : stays;
+    return [...kept, { at, text, isEnding: true }];
+}
+
 // --- all sentences of an animation ---------------------------------------------------------------
 
 // Returns the sentences about the current event.
@@ -421,7 +462,7 @@ function tellEvent(run, narrator) {
     return texts;
 }
 
-// Returns {at, until, text, pauses} for every sentence, in the order of time.
+// Returns {at, until, text, pauses, isEnding} for every sentence, in the order of time.
 export function sentencesOf(animation) {
     const { about, rows, states, bookmarks, freeFrom } = animation, first = states[0].event;
     const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
@@ -466,7 +507,7 @@ export function sentencesOf(animation) {
         }
         if (action) invited = 0;
         if (animation.ahead && animation.settled(after) && !animation.settled(before) &&
-            animation.invitesCrash && invited !== run.leaders()[0] && keepsLeading(run)) {
+            animation.invites && invited !== run.leaders()[0] && keepsLeading(run)) {
             [invited] = run.leaders();
             later((state) => animation.settled(state) && `Node ${run.name(run.leaders(state)[0])}` +
                 " keeps leading. What happens if you crash it?");
@@ -478,7 +519,7 @@ export function sentencesOf(animation) {
         run.live(end).length) {
         say(end.now, "No timer is running and no message is in flight, so nobody is elected.");
     }
-    return retired(scheduled(merged(found, run), animation), animation);
+    return retired(scheduled(merged(ended(found, run), run), animation), animation);
 }
 
 // Joins equal sentences that follow each other closely. The result appears with the last of them.
@@ -498,13 +539,13 @@ function merged(found, run) {
 
 // Ends each sentence at the next one, or earlier if it stops being true.
 function retired(sentences, { states }) {
-    return sentences.map(({ at, text, holds, pauses }, i) => {
+    return sentences.map(({ at, text, holds, pauses, isEnding }, i) => {
         let until = sentences[i + 1]?.at ?? Infinity;
         const first = Math.max(bisect(states.length, (k) => states[k].now > at) - 1, 0);
         for (let k = first; holds && states[k]?.now < until; k++) {
             if (!holds(states[k])) until = states[k].now;
         }
-        return { at, until, text, pauses };
+        return { at, until, text, pauses, isEnding };
     }).filter(({ at, until }, i) => until > at || i === 0);
 }
 
@@ -524,8 +565,8 @@ function scheduled(found, animation) {
         const after = states[bisect(states.length, (k) => states[k].now > at + instant)]?.now ??
             at + 10 * animation.flight;
         const until = Math.min(after, spoken[next]?.at ?? Infinity);
-        together.forEach(({ text, holds, pauses, isGiven }, k) => sentences.push({
-            at: at + ((until - at) * k) / together.length, holds, pauses,
+        together.forEach(({ text, holds, pauses, isEnding, isGiven }, k) => sentences.push({
+            at: at + ((until - at) * k) / together.length, holds, pauses, isEnding,
             text: unbroken(isGiven ? text : animation.about.byName(text)) }));
     }
     return sentences;

@@ -187,8 +187,8 @@ export class SimpleView {
         const freeFrom = !this.story || this.source.changed ? lastMark : reply.last;
         this.animation =
             new RunAnimation(this.about, marks, this.story && holds ? Infinity : freeFrom);
-        // In homework, a crash may use up the only fault that the task allows.
-        this.animation.invitesCrash = !this.source.isHomework;
+        // In homework, the student chooses the actions, and the task may allow only a few.
+        this.animation.invites = !this.source.isHomework;
         if (!this.source.changed) this.animation.lastStep = lastStepOf(reply.timeline);
         // A run that is in progress opens at its current event. Of a long run, only the last 150
         // events before it are loaded.
@@ -310,6 +310,7 @@ export class SimpleView {
     moveBySentence(way) {
         const { animation } = this, now = this.sentenceNow(),
             starts = (i) => animation.secondsAt(animation.sentences[i].at) + 0.002;
+        if (way > 0 && this.isStuck) return undefined;
         const begun = this.seconds - starts(now) > 1.2;
         if (way < 0 && !begun && now === 0 && this.chapter > 0) return this.open(this.chapter - 1);
         const to = clip(way < 0 && begun ? now : now + way, 0, animation.sentences.length - 1);
@@ -331,6 +332,11 @@ export class SimpleView {
         return this.sentenceNow() >= this.animation.sentences.length - 1;
     }
 
+    // Whether the run goes on forever, although nothing new happens until the reader acts.
+    get isStuck() {
+        return !this.animation.complete && this.animation.sentences[this.sentenceNow()]?.isEnding;
+    }
+
     // The leader that the view offers to crash, if there is one. A story is told to its end first.
     get crashable() {
         if (this.side || !this.suggests("crash") || this.source.isHomework) return undefined;
@@ -339,7 +345,7 @@ export class SimpleView {
         return Object.keys(nodes).map(Number).find((n) => nodes[n].role === "leader");
     }
 
-    // Returns the main button's current [label, action]. It has no action if only a crash is left.
+    // Returns the main button's current [label, action]. It has no action on the reader's turn.
     nextStep() {
         const { animation, isLastSentence: last } = this;
         const following = this.chapters[this.chapter + 1];
@@ -347,7 +353,7 @@ export class SimpleView {
         if (last && following) return [`Next: ${following.title}`,
             () => this.open(this.chapter + 1)];
         if (last && this.chapter > 0) return ["Start again", () => this.open(0)];
-        if (last && this.crashable) return ["Next"];
+        if (last && (this.crashable || this.isStuck)) return ["Next"];
         if (last && animation.complete) return ["Start again",
             () => { this.seconds = 0; this.play(true); }];
         return ["Next", () => this.sentence(1)];
