@@ -8,7 +8,8 @@ usage="usage: bash dev/demo.sh [--out DIR] [options of 'electionlab demo', such 
 
 First writes play.html, a live demo in which you can crash a leader. It is the same for every seed.
 Then installs electionlab into .venv, with everything that a fresh machine lacks, and runs
-'electionlab demo'. The files go to DIR, which by default is out/ in the clone."
+'electionlab demo', which ends with playground.html. The files go to DIR, which by default is out/
+in the clone."
 
 out=$root/out previous=
 for argument in "$@"; do

@@ -13,8 +13,8 @@ ROOT = Path(__file__).resolve().parents[1]
 NEXT_STEPS = """<footer class="el-next-steps">
 <p><b>Try this.</b> Crash one leader after another. How many of the five nodes can fail? Then
 restart them, and split the network.</p>
-<p><b>What next?</b> When the demo in your terminal has finished, it prints the commands for your
-first Python script, for the notebooks, and for your first sweep.</p>
+<p><b>What next?</b> When the demo in your terminal has finished, it shows you the way to the
+playground, your first Python script, the notebooks and your first sweep.</p>
 </footer>
 """
 

@@ -271,7 +271,7 @@ def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
 
     result = python("-m", "electionlab", "demo", "--trials", "3")
     assert result.returncode == 0, result.stderr
-    assert (tmp_path / "out/election.html").exists()
+    assert (tmp_path / "out/playground.html").exists()
     for script in ("out/first.py", "out/first_sweep.py"):
         assert script in result.stdout
         assert python(script).returncode == 0

@@ -12,6 +12,7 @@ from electionlab._core import __version__
 from electionlab._util.files import write_atomically
 from electionlab._util.text import duration
 from electionlab.classroom.pages import notebooks
+from electionlab.classroom.playgrounds import write_playground
 from electionlab.cli.shell import jupyter_commands, program_command, shell_path
 from electionlab.cluster.cluster import Cluster, NoLeader
 from electionlab.protocols.catalog import PROTOCOLS, make_protocol
@@ -49,10 +50,10 @@ print("The histograms are in timeouts.png.")
 
 
 def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
-    """Prints the experiments and the next steps, and writes a page and two scripts to start from.
+    """Prints the experiments and the next steps, and writes the playground and two scripts.
 
     Args:
-        out: The folder for election.html, first.py and first_sweep.py. It is created if it does
+        out: The folder for playground.html, first.py and first_sweep.py. It is created if it does
             not exist. Existing scripts are kept, because the user may have changed them.
         seed: The seed of the elections. Figure 16 uses a fixed seed.
         trials: The number of trials per curve of Figure 16.
@@ -69,7 +70,8 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
 
     cluster = Cluster(make_protocol("raft", 5), seed=seed)
     _print_part("1. Raft elects a leader, loses it, and elects another", tell_failover(cluster))
-    cluster.trace.to_html(out / "election.html", opens_at=cluster.event_count)
+    page = out / "playground.html"
+    write_playground(page, seed=seed)
     for name, text in (("first.py", SCRIPT.format(seed=seed)), ("first_sweep.py", SWEEP_SCRIPT)):
         if not (out / name).exists():
             write_atomically(out / name, [text])
@@ -88,9 +90,8 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
         print(f"\nThese protocols did NOT elect a leader as expected: {', '.join(failures)}.")
     else:
         print(f"\nWe also ran all {len(PROTOCOLS)} protocols, and each elected a leader.")
-    page = shell_path(out / "election.html")
     _print_part(
-        f"Open {page} in a browser, and click a node to crash it. Then:",
+        f"Open {shell_path(page)} in a browser to try other protocols and timeouts. Then:",
         (
             f"{'' if number else purpose:<20} {command}"
             for purpose, commands in next_steps(out).items()

@@ -97,8 +97,8 @@ def demo(
 ) -> None:
     """See an election, a partition and the effect of random timeouts.
 
-    Writes election.html, a live demo in which you can crash nodes, and two scripts to start from:
-    first.py and first_sweep.py. It never overwrites these scripts.
+    Writes playground.html, in which you can choose a protocol, change its timeouts and crash nodes.
+    Also writes two scripts to start from, first.py and first_sweep.py, but never overwrites them.
 
     \b
     Examples:

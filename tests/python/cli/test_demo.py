@@ -23,13 +23,15 @@ from tests.support import ROOT
 
 
 @pytest.mark.slow
-def test_the_demo_writes_a_page_with_the_engine_and_keeps_a_changed_script(tmp_path: Path) -> None:
+def test_the_demo_writes_the_playground_and_keeps_a_changed_script(tmp_path: Path) -> None:
     out = tmp_path / "new" / "out"
-    arguments = ["demo", "--out", str(out), "--trials", "3", "--threads", "1"]
+    arguments = ["demo", "--out", str(out), "--seed", "3", "--trials", "3", "--threads", "1"]
     result = CliRunner().invoke(app, arguments)
     assert result.exit_code == 0, result.output
-    assert str(out / "election.html") in result.stdout
-    assert 'id="engine"' in (out / "election.html").read_text(encoding="utf-8")
+    (page,) = out.glob("*.html")
+    assert str(page) in result.stdout
+    el.classroom.write_playground(tmp_path / "expected.html", seed=3)
+    assert page.read_bytes() == (tmp_path / "expected.html").read_bytes()
     (out / "first.py").write_text("mine", encoding="utf-8")
     assert CliRunner().invoke(app, arguments).stdout == result.stdout
     assert (out / "first.py").read_text(encoding="utf-8") == "mine"
