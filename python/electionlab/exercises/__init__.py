@@ -24,6 +24,7 @@ from electionlab._util.validation import no_such, whole_number
 from electionlab.checker.counterexample import Run
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises.evidence import Evidence
+from electionlab.exercises.forms import CodeError
 
 T = TypeVar("T")
 
@@ -240,7 +241,8 @@ def judge(name: str, answer: Any) -> Judgement:
     except ValueError as mistake:
         # The engine also raises ValueError, for example for an action on a node that is not there.
         said = " ".join(str(mistake).split()).rstrip(".")
-        return Judgement(False, f"{said}. Expected {exercise.answer}.", malformed=True)
+        expected = "" if isinstance(mistake, CodeError) else f" Expected {exercise.answer}."
+        return Judgement(False, f"{said}.{expected}", malformed=True)
 
 
 @explained

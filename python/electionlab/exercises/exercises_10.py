@@ -71,11 +71,14 @@ def _run_ring(kind: type[UserProtocol], order: list[int]) -> Cluster:
             within_ms=_RING_LIMIT_MS,
             max_events=_RING_LIMIT_EVENTS,
         )
+        if not cluster.pending:
+            cluster.run_for(10)  # so that the last change of a role has a width in the picture
     except Exception as error:
         frames = traceback.extract_tb(error.__traceback__)
         lines = [frame.lineno for frame in frames if frame.name == "on_message"]
         where = f" in line {lines[0]}" if lines else ""
-        raise ValueError(f"your class raises {type(error).__name__}{where}: {error}") from error
+        problem = f"{type(error).__name__}{where}: {error}"
+        raise forms.CodeError(f"your class raises {problem}") from error
     return cluster
 
 
@@ -86,13 +89,16 @@ def _ring_mistake(cluster: Cluster, order: list[int]) -> str:
     for row in sends:
         if row.peer != order[(order.index(row.node) + 1) % len(order)]:
             return f"node {row.node} sends to node {row.peer}, which is not the next in the ring"
-    for row in cluster.trace:
-        if row.kind == "view" and row.role == "leader" and row.node != highest:
-            return f"node {row.node} becomes the leader, although it is not the highest"
+    leaders = [row.node for row in cluster.trace if row.kind == "view" and row.role == "leader"]
+    for node in leaders:
+        if node != highest:
+            return f"node {node} becomes the leader, although it is not the highest"
     if cluster.pending:
         return f"{sends[-1].message_kind} messages keep going around the ring"
-    if nodes[highest].role != "leader":
+    if not leaders:
         return f"node {highest} never becomes the leader"
+    if nodes[highest].role != "leader":
+        return f"node {highest} wins, but then it steps down and ends as a {nodes[highest].role}"
     for node in order:
         if nodes[node].leader != highest:
             return f"node {node} ends with leader={nodes[node].leader}, but node {highest} has won"

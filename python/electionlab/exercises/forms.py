@@ -24,6 +24,10 @@ T = TypeVar("T")
 Form = Callable[[Any], T]
 
 
+class CodeError(ValueError):
+    """A student's function or class has the right form, but it fails when it runs."""
+
+
 def short(said: object, most: int = 70) -> str:
     """Returns the repr of a student's value on one line, cut to ``most`` characters."""
     text = "a function" if inspect.isroutine(said) else " ".join(repr(said).split())
@@ -194,7 +198,7 @@ def function(parameters: str, returns: Form[T]) -> Form[Callable[..., T]]:
     """Returns the form of a function.
 
     Reading it wraps the function, so that an exception in it or a result of the wrong form becomes
-    a `ValueError` that names the call.
+    a `CodeError` that names the call.
 
     Args:
         parameters: What the function receives, such as ``"n, k"``.
@@ -217,12 +221,12 @@ def function(parameters: str, returns: Form[T]) -> Form[Callable[..., T]]:
                 result = said(*arguments)
             except Exception as error:
                 problem = f"{type(error).__name__}{_line_of_error(error)}: {str(error)[:200]}"
-                raise ValueError(f"for {given}, your function raises {problem}") from error
+                raise CodeError(f"for {given}, your function raises {problem}") from error
             try:
                 return returns(result)
             except ValueError as error:
                 problem = "returns nothing" if result is None else f"returns a bad value: {error}"
-                raise ValueError(f"for {given}, your function {problem}") from None
+                raise CodeError(f"for {given}, your function {problem}") from None
 
         return call
 

@@ -117,7 +117,9 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
         exercises.check(name, answer)
         (line,) = capsys.readouterr().out.splitlines()
         assert line.startswith(f"{name}: cannot be checked: "), answer
-        assert exercises.find(name).answer in line
+        # A function that was called and failed did have the right form.
+        was_called = line.startswith(f"{name}: cannot be checked: for ")
+        assert (exercises.find(name).answer in line) != was_called, line
     exercises.hint(name)
     assert capsys.readouterr().out.startswith("hint 1 of ")
 
@@ -255,6 +257,27 @@ def test_a_mistake_in_the_ring_is_named(old: str, new: str, said: str) -> None:
     judgement = exercises.judge("10.2", ring_with(old, new))
     assert not judgement.right
     assert said in judgement.why
+
+
+def test_a_winner_that_steps_down_is_seen_to_do_so() -> None:
+    class StepsDown(ring_with()):
+        def on_message(self, ctx: Any, sender: int, message: Any) -> None:
+            super().on_message(ctx, sender, message)
+            if message.kind == "Coordinator":
+                ctx.memory["role"] = "follower"
+
+    judgement = exercises.judge("10.2", StepsDown)
+    assert "steps down" in judgement.why
+    assert isinstance(judgement.run, el.Cluster)
+    *_, last = (row for row in judgement.run.trace if row.kind == "view")
+    assert (last.node, last.role) == (3, "follower")
+    assert last.time_ms < judgement.run.now
+
+
+def test_a_class_that_raises_is_not_asked_for_again() -> None:
+    judgement = exercises.judge("10.2", ring_with("> ctx.node", "> self.node"))
+    assert judgement.malformed
+    assert exercises.find("10.2").answer not in judgement.why
 
 
 def test_the_last_node_of_the_ring_need_not_tell_the_winner() -> None:

@@ -12,6 +12,7 @@ from typing import Any
 
 from electionlab.checker.counterexample import CheckedState, Run
 from electionlab.checker.search import CheckError, CheckResult, check
+from electionlab.exercises.forms import CodeError
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 
@@ -64,7 +65,7 @@ def once_per_input(rule: Callable[..., Any]) -> Callable[..., Any]:
         if key not in results:
             results[key] = rule(*copy.deepcopy(arguments))
             if rule(*copy.deepcopy(arguments)) != results[key]:
-                raise ValueError(
+                raise CodeError(
                     "your function acts differently when it is called again with the same "
                     "arguments, so it must not use global variables or random numbers"
                 )

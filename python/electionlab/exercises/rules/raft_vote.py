@@ -50,7 +50,7 @@ class YourRaft(UserProtocol):
                 vote = None if node.voted_for is None else forms.node(_NODES)(node.voted_for)
                 return granted, forms.whole()(node.term), vote
             except ValueError as error:
-                raise ValueError(f"your function leaves {node}, and {error}") from None
+                raise forms.CodeError(f"your function leaves {node}, and {error}") from None
 
         self._decide = once_per_input(decide)
 
