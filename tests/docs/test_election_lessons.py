@@ -11,6 +11,7 @@ from scipy import stats
 
 import electionlab as el
 from tests.docs.student import Outcome, is_empty, notebook
+from tests.support import ROOT
 
 each_notebook = pytest.mark.parametrize("number", range(11))
 
@@ -125,6 +126,28 @@ def test_split_votes_and_spurious_elections_are_as_frequent_as_predicted() -> No
     assert 2e4 < book.over_tcp.value / book.real < 1e5
     best = [run.realistic.best.values for run in (book, changed["actions=[]"])]
     assert [values["election_timeout_ms"] for values in best] == [(1600, 1900), (400, 700)]
+
+
+def test_narrowing_the_range_splits_the_vote_at_a_value_that_depends_on_the_seed() -> None:
+    count_split_votes, widest = notebook(3).after().count_split_votes, set()
+    for seed in range(1, 9):
+        runs = {high: count_split_votes(high, seed)[1] for high in range(160, 301, 10)}
+        widest.add(max(high for high, run in runs.items() if run.metrics["split_votes"]))
+    assert len(widest) > 1
+    assert max(widest) < 300
+
+
+def test_the_longest_pauses_decide_which_range_is_acceptable() -> None:
+    outcome = notebook(3).changed("99: 300}", "99: 300, 99.9: 500}")
+    assert outcome.realistic.best.values["election_timeout_ms"] == (800, 1100)
+
+
+def test_the_notebook_on_quorums_draws_the_picture_of_the_readme() -> None:
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    (code,) = re.findall(r'```python\n([^`]*)\.figure\.savefig\("quorum.png"', readme)
+    shown, book = notebook(4).run([code], {"el": el}), notebook(4)
+    assert shown.titles in [outcome.titles for outcome in book.outcomes if outcome.titles]
+    assert book.after().cut_in_two(el.Raft(5), leader=5).trace.hash == shown.cluster.trace.hash
 
 
 @pytest.mark.parametrize("delay", [1, 10])

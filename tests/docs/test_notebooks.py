@@ -72,8 +72,7 @@ def test_every_widget_has_a_still_picture_also_in_a_students_copy(path: Path) ->
                 assert len(stills) == 1, f"cell {number}: dev/generate/screenshots.py --notebooks"
 
 
-# Notebook 3 is about thousands of runs, which its sweeps show better than a widget.
-@pytest.mark.parametrize("path", [p for p in PATHS if p.name[:2] != "03"], ids=lambda p: p.stem)
+@each_notebook
 def test_notebook_has_something_to_drag_or_click(path: Path) -> None:
     assert any(notebooks.has_tag(cell, "widget") for cell in notebooks.read(path).cells)
 
