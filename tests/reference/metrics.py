@@ -129,11 +129,23 @@ class Run:
         state, leader = self.states[i], self.incumbents[i]
         return self.is_led(i) and state.all_follow(leader, state.reached(leader))
 
+    def was_agreed(self, lost: int) -> bool:
+        """Whether the members had agreed on the lost leader since it was last elected."""
+        old = self.incumbents[lost - 1]
+        for i in range(lost - 1, -1, -1):
+            if self.incumbents[i] not in (old, None):
+                return False
+            if self.is_agreed(i):
+                return True
+            if self.elected.get(i) == old:
+                return False
+        return False
+
     def is_noticed(self, i: int, lost: int) -> bool:
         before, state, old = self.states[i - 1], self.states[i], self.incumbents[lost - 1]
         noticed = before.followers(old) - state.followers(old) - {old}
         noticed |= {node for k, node, _ in self.candidacies if k == i}
-        if i == lost:
+        if i == lost and (self.cause(lost) == "stepped down" or self.was_agreed(lost)):
             noticed |= {node for node, view in state.views.items() if view.role == "candidate"}
         return not all(
             state.in_minority(n) and state.is_cut_off(n)

@@ -21,7 +21,8 @@ struct Failover {
     /// has such records, because results count them as part of the election before.
     bool continues_election = false;
     /// When a live node first stopped following the lost leader, or became a candidate or a leader.
-    /// If a node was already a candidate, this time equals `lost`.
+    /// It equals `lost` if a node already was a candidate, unless that node is only left over from
+    /// the last election.
     Instant detected = Instant::never();
     Instant elected = Instant::never();  ///< when there was an incumbent again
     /// The time at which a quorum had begun to follow the new leader.

@@ -279,6 +279,7 @@ class Monitor {
     Epoch incumbents_epoch_ = 0;  // kept during a failover
     NodeId incumbent_ = no_node;
     bool incumbent_is_agreed_ = false;
+    bool was_agreed_ = false;  // whether the last incumbent has been agreed on since its election
     bool is_unrivalled_ = false;  // whether there is an incumbent, and no other node acts as leader
     CopiedList<Failover> elections_;
     CopiedList<Violation> violations_;

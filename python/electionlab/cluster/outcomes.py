@@ -412,8 +412,8 @@ class Failover:
         successor: The next leader on which the members agreed. Until they do, it is the first one
             that was elected, or None. It is the old leader if that came back after the loss was
             noticed, or was elected again.
-        detection_ms: The time from the loss until a node gave up on the leader. It is 0 if a node
-            was running for election at that moment, as one may be until the members agree.
+        detection_ms: The time from the loss until a member gave up on the leader or began to run
+            for election. A candidate that is left over from the last election does not count.
         election_ms: The time from the detection until a node led again.
         elected_ms: The time from the loss until a node led again.
         followed_ms: The time from the loss until a quorum followed a leader again. It is None
@@ -450,13 +450,7 @@ class Failovers(list[Any]):
 
     def __str__(self) -> str:
         rows = [one if isinstance(one, dict) else vars(one) for one in self]  # Metrics has dicts
-        table = aligned([rows[0], *(map(_cell, row.values()) for row in rows)]) if rows else "[]"
-        if any(row["by_fault"] and row["detection_ms"] == 0 for row in rows):
-            table += (
-                "\ndetection_ms is 0 because a node was running for election when the leader was "
-                "lost.\nTo measure the detection, wait with agreed=True before the fault."
-            )
-        return table
+        return aligned([rows[0], *(map(_cell, row.values()) for row in rows)]) if rows else "[]"
 
     def __getitem__(self, index: Any) -> Any:
         try:

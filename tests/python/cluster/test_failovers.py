@@ -20,7 +20,7 @@ FAULTS = {
     "isolate": actions.isolate("leader"),
     "partition": actions.partition([4, 5], [1, 2, 3]),
     "cannot send": actions.cut("leader", [1, 2, 3, 4]),
-    "lossy": actions.set_link(el.Link(loss_probability=1), 5, [1, 2, 3, 4]),
+    "lossy": actions.set_link(el.Link(loss_probability=1), 5, [1, 2, 3, 4], both_ways=True),
 }
 
 
@@ -265,3 +265,22 @@ def test_members_poll_zookeeper_independently_of_its_ticks() -> None:
     result = el.sweep(recipe, trials=2000, seed=1)
     # The mean of the largest of three uniform waits is three quarters of their range.
     assert (result["agreed_ms"] - result["elected_ms"]).mean() == pytest.approx(750, rel=0.04)
+
+
+@pytest.mark.parametrize("kind", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkLock, el.Lease])
+def test_the_losers_of_the_last_election_do_not_detect_a_crash(kind: Any) -> None:
+    detections_ms = []
+    for seed in range(20):
+        cluster = el.Cluster(kind(5), seed=seed)
+        cluster.crash(cluster.run_until_leader())
+        cluster.run_until_new_leader()
+        detections_ms.append(cluster.failovers[0].detection_ms)
+    assert min(detections_ms) > 0
+    assert np.median(detections_ms) > 100
+
+
+def test_a_candidate_that_gave_up_on_an_agreed_leader_has_already_detected_its_crash() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
+    cluster.start_election(2)
+    cluster.crash(1)
+    assert cluster.failovers[0].detection_ms == 0

@@ -24,7 +24,7 @@ def test_a_sweep_prints_its_estimates_and_marks_lower_bounds() -> None:
     over = {"election_timeout_ms": [(150, 300), (900, 900)]}
     result = el.sweep(el.Raft(3), over, experiment=crash, trials=20, threads=1)
     finished, cut_short = str(result).splitlines()[2:4]
-    assert f"{result.estimate('agreed_ms', point=0).value:.5g} [" in finished
+    assert f"{result.estimate('agreed_ms', point=0).value:.4g} [" in finished
     assert ">" not in finished
     assert "> 500" in cut_short
     result.estimates("censored", "share").to_parquet(io.BytesIO())
@@ -133,12 +133,3 @@ def test_long_times_are_printed_without_an_exponent() -> None:
     ]
     texts += [result, result.estimate("agreed_ms"), result._repr_html_()]
     assert [str(text) for text in texts if "e+0" in str(text)] == []
-
-
-@pytest.mark.parametrize("agreed", [False, True])
-def test_printed_failovers_explain_a_detection_of_0_ms(agreed: bool) -> None:
-    cluster = el.Cluster(el.Bully(5), seed=1)
-    cluster.crash(cluster.run_until_leader(agreed=agreed))
-    cluster.run_until_leader()
-    assert (cluster.failovers[0].detection_ms > 0) == agreed
-    assert ("agreed=True" in str(cluster.failovers)) != agreed
