@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from typing import Any
 
 import pytest
@@ -277,3 +278,32 @@ def test_titles_of_a_ring_tell_its_crash_and_all_of_its_split_brain(seed: int) -
     split.run(until=1000)
     title, total = headline(split.trace, 0, 1000), split.metrics["split_brain_ms"]
     assert f"for {total:.0f} ms in all" in title or f"from {1000 - total:.0f} ms on" in title
+
+
+@pytest.mark.parametrize("protocol", [el.Raft, el.RaftLog, el.MultiPaxos, el.Zab, el.Viewstamped])
+def test_a_title_names_no_moment_at_which_a_lost_majority_was_still_there(protocol: Any) -> None:
+    for seed in range(16):
+        chance, nodes = random.Random(seed), 3 + seed % 2 * 2
+        cluster = el.Cluster(protocol(nodes), seed=seed)
+        for crashes in range(1 + nodes // 2):
+            cluster.run(until=800 + 2000 * crashes)
+            lost_ms = cluster.now
+            cluster.crash(chance.choice(["leader", "follower"]))
+        cluster.run_for(chance.choice([20, 1200]))
+        title = headline(cluster.trace, 0, cluster.now)
+        assert cluster.diagnosis.reason in title, (seed, title)
+        times = [
+            float(ms.replace(",", "")) for ms in re.findall(r"(?:at|from) ([\d,.]+) ms", title)
+        ]
+        assert "in the end" in title or max(times) >= lost_ms, (seed, title)
+
+
+@pytest.mark.parametrize("protocol", [el.Lease(3), el.ZkRecipe(3), el.EtcdRecipe(3)], ids=repr)
+def test_a_title_dates_the_loss_of_a_service_after_another_crash(protocol: Any) -> None:
+    cluster = el.Cluster(protocol, seed=1, initial_leader=1)
+    cluster.run(until=100)
+    cluster.crash(2)
+    cluster.run(until=200)
+    cluster.crash(4)
+    cluster.run_for(10)
+    assert "200 ms" in headline(cluster.trace, 0, cluster.now)
