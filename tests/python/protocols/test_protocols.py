@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
+import itertools
 import json
 import os
 import pydoc
@@ -10,6 +12,7 @@ import random
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +25,7 @@ from tests.python.protocols.golden import (
     golden_clusters,
     run_with_every_fault,
 )
-from tests.support import ENGINE, rows, settled, whole_state
+from tests.support import ELECT_ONCE, ENGINE, FAIL_OVER, rows, settled, whole_state
 
 
 @pytest.mark.parametrize("nodes", range(2, 10))
@@ -308,3 +311,25 @@ def test_a_comparison_sets_the_timeouts_of_every_protocol_that_has_any(name: str
     assert {
         name for name in WITHOUT_SUSPICION if el.protocols.PROTOCOLS[name].about["fails_over"]
     } == set()
+
+
+def with_each_switch(kind: Any) -> Iterator[Any]:
+    """Yields the protocol with any one or two of its switches and choices changed."""
+    changes = [
+        (option["name"], value)
+        for option in kind.about["options"]
+        for value in option["choices"] or (True, False)
+        if isinstance(option["default"], (bool, str)) and value != option["default"]
+    ]
+    for some in [*zip(changes), *itertools.combinations(changes, 2)]:
+        with contextlib.suppress(ValueError):  # Some exclude each other, or need further options.
+            yield kind(5, **dict(some))
+
+
+@pytest.mark.parametrize("kind", [k for k in FAIL_OVER + ELECT_ONCE if k is not el.Paxos])
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_with_any_switch_or_choice_a_cluster_without_faults_agrees(kind: Any) -> None:
+    for protocol, seed in itertools.product(with_each_switch(kind), range(3)):
+        cluster = el.Cluster(protocol, seed=seed, record=False, network=el.Network(fifo=True))
+        assert cluster.run_until_leader(agreed=True, max_events=20_000), (protocol, seed)
+        assert not cluster.violations, (protocol, seed)
