@@ -534,7 +534,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const NewLeader& m, Effe
         synchronise(s, m, effects);
         effects.persist();
         s.memory.stage = Stage::synchronised;
-        effects.set_timer(Timer::read, ctx.options.sync_time());
+        // The writes of this node and of the quorum belong to the synchronisation, so the shorter
+        // timeout begins only with UpToDate.
+        effects.set_timer(Timer::read, ctx.options.init_time());
     }
     effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
 }
