@@ -132,16 +132,13 @@ std::vector<KeyEvent> Store::events(std::string_view key, bool prefix, Revision 
     return found;
 }
 
-bool Service::accept_request(NodeId client, std::int64_t request) {
-    for (Connection& connection : connections) {
-        if (connection.client == client) {
-            const bool newer = request > connection.newest;
-            connection.newest = std::max(connection.newest, request);
-            return newer;
-        }
-    }
-    connections.push_back({client, request});
-    return true;
+bool Connection::accept(std::int64_t request) {
+    return request > std::exchange(newest, std::max(newest, request));
+}
+
+Connection& Service::connection(NodeId client) {
+    const auto found = std::ranges::find(connections, client, &Connection::client);
+    return found != connections.end() ? *found : connections.emplace_back(Connection{client});
 }
 
 void Service::renew(LeaseId id, Instant ends) {

@@ -12,7 +12,7 @@
 //              replication by Raft. The service is a single simulated node, which may be down.
 // Deviations:  The network here may duplicate and reorder messages, which etcd's connections do
 //              not. The service therefore drops a write or watch request if it has seen a newer one
-//              from that client.
+//              from that client. If a write is repeated, it only repeats its reply.
 // Scenarios:   tests/scenarios/etcd_recipe/
 #pragma once
 
@@ -56,13 +56,15 @@ struct KeyEvent {
 struct LeaseGrant {
     std::int64_t request = 0;
     Duration ttl;
-    EL_FIELDS(LeaseGrant, request, ttl)
+    Instant sent_at{};  ///< as in `LeaseKeepAlive`
+    EL_FIELDS(LeaseGrant, request, ttl, sent_at)
 };
 struct LeaseGrantReply {
     std::int64_t request = 0;
     LeaseId lease = no_lease;
     Duration ttl;
-    EL_FIELDS(LeaseGrantReply, request, lease, ttl)
+    Instant sent_at{};  ///< of the try that created the lease
+    EL_FIELDS(LeaseGrantReply, request, lease, ttl, sent_at)
 };
 struct LeaseKeepAlive {
     LeaseId lease = no_lease;
@@ -202,11 +204,18 @@ struct Expiry {
     Instant at;  ///< when the lease expires, on the service's clock
     EL_FIELDS(Expiry, id, at)
 };
+/// What the service remembers of a client, so that each of its writes takes effect only once.
 struct Connection {
     NodeId client = no_node;
     /// The highest sequence number among the write requests received from this client.
-    std::int64_t newest = 0;
-    EL_FIELDS(Connection, client, newest)
+    std::int64_t newest = -1;
+    /// The latest replies, which the service sends again if the client repeats its request.
+    std::optional<LeaseGrantReply> grant{};
+    std::optional<TxnReply> txn{};
+    EL_FIELDS(Connection, client, newest, grant, txn)
+
+    /// Returns whether a write request is newer than all earlier ones, and records its number.
+    bool accept(std::int64_t request);
 };
 
 /// The service's volatile state, which is lost in a crash.
@@ -219,10 +228,8 @@ struct Service {
     std::vector<Connection> connections;
     EL_FIELDS(Service, started, watches, expiries, connections)
 
-    /// Accepts a client's request only if its sequence number `request` is the highest so far from
-    /// that client. Duplicate and out-of-order requests are therefore dropped. If the request is
-    /// accepted, this function records its number and returns true.
-    bool accept_request(NodeId client, std::int64_t request);
+    /// Returns a client's connection, which is opened if necessary.
+    Connection& connection(NodeId client);
     /// Sets the lease's expiry time to `ends`.
     void renew(LeaseId id, Instant ends);
     void drop(LeaseId id);

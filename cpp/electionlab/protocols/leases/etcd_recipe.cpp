@@ -80,7 +80,7 @@ EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
         .resign_command = "Requeue",
         .members_talk = false,
         .timers_drift = true,
-        .reply_timeout = {options.retry_interval, "retry_interval_ms"},
+        .reply_timeout = {options.session_ttl, "session_ttl_ms"},
         // Two round trips, a third of the TTL and a poll lie between two keep-alives.
         .deadlines = {.request = {options.session_ttl.ns / 3 - options.keep_alive_poll.ns / 2}}};
 }
@@ -202,9 +202,8 @@ void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
                 "session ends");
             return lose_session(s, ctx, effects);
         case Timer::campaign:
-            // Repeat the current step of the campaign. The member then resends its unanswered
-            // request, or registers its watch again.
-            return campaign(s, ctx, m.step, effects);
+            // The member resends its unanswered request, or registers its watch again.
+            return send_request(s, ctx, effects);
         case Timer::observe:
             return observe(s, ctx, effects);
     }
@@ -268,15 +267,18 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
 
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m,
                     Effects& fx) {
-    if (!s.memory.service.accept_request(from, m.request)) {
-        return;
+    kv::Connection& client = s.memory.service.connection(from);
+    if (client.accept(m.request)) {
+        const kv::LeaseId lease = s.disk.store.grant(m.ttl);
+        s.memory.service.renew(lease, ctx.clock + m.ttl);
+        fx.note("[grants_session_lease] grants node {client:node} lease {lease}", from, lease);
+        fx.persist();
+        set_expiry(s, ctx, fx);
+        client.grant = {m.request, lease, m.ttl, m.sent_at};
     }
-    const kv::LeaseId lease = s.disk.store.grant(m.ttl);
-    s.memory.service.renew(lease, ctx.clock + m.ttl);
-    fx.note("[grants_session_lease] grants node {client:node} lease {lease}", from, lease);
-    fx.persist();
-    set_expiry(s, ctx, fx);
-    fx.send(from, kv::LeaseGrantReply{m.request, lease, m.ttl});
+    if (client.grant && client.grant->request == m.request) {
+        fx.send(from, *client.grant);
+    }
 }
 
 // Renews a lease. If the lease has already expired, the service replies that the lease does not
@@ -297,7 +299,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKe
 
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseRevoke& m,
                     Effects& fx) {
-    if (s.memory.service.accept_request(from, m.request) && s.disk.store.revoke(m.lease)) {
+    if (s.memory.service.connection(from).accept(m.request) && s.disk.store.revoke(m.lease)) {
         s.memory.service.drop(m.lease);
         set_expiry(s, ctx, fx);
         persist_and_notify(s, fx);
@@ -309,14 +311,16 @@ void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::Range& m, E
 }
 
 void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::Txn& m, Effects& fx) {
-    if (!s.memory.service.accept_request(from, m.request)) {
-        return;
+    kv::Connection& client = s.memory.service.connection(from);
+    if (client.accept(m.request)) {
+        client.txn = s.disk.store.commit(m);
+        if (client.txn->succeeded) {
+            persist_and_notify(s, fx);
+        }
     }
-    const kv::TxnReply reply = s.disk.store.commit(m);
-    if (reply.succeeded) {
-        persist_and_notify(s, fx);
+    if (client.txn && client.txn->request == m.request) {
+        fx.send(from, *client.txn);
     }
-    fx.send(from, reply);
 }
 
 void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::WatchCreate& m, Effects& fx) {
@@ -362,7 +366,8 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::LeaseGrantRe
         // The reply is stale. The lease that it grants is never renewed, so it will simply expire.
         return;
     }
-    begin_session(s, ctx, m.lease, ctx.clock, fx);
+    const Instant from = ctx.options.count_from == CountFrom::sending ? m.sent_at : ctx.clock;
+    begin_session(s, ctx, m.lease, from, fx);
     campaign(s, ctx, Step::putting, fx);
 }
 
@@ -421,18 +426,25 @@ void EtcdRecipe::lose_session(State& s, const Context& ctx, Effects& effects) {
 
 // --- a member: its campaign ---------------------------------------------------------------------
 
-// Moves the member's election campaign to `step` and sends that step's request to etcd. Also sets a
-// timer to retry the request.
+// Moves the member's election campaign to `step` and sends that step's request to etcd.
 void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
     Member& m = s.memory.member;
     m.step = step;
     m.campaign = next_request(s);
+    send_request(s, ctx, effects);
+}
+
+// Sends the request of the current step, and sets a timer to retry it. A retry stands in for TCP,
+// which discards no answer. So it keeps the request's number, and a slow answer still counts.
+void EtcdRecipe::send_request(const State& s, const Context& ctx, Effects& effects) {
+    const Member& m = s.memory.member;
     effects.set_timer(Timer::campaign,
-                      TimerSpec::fixed(step == Step::waiting ? ctx.options.watch_check
-                                                             : ctx.options.retry_interval));
-    switch (step) {
+                      TimerSpec::fixed(m.step == Step::waiting ? ctx.options.watch_check
+                                                               : ctx.options.retry_interval));
+    switch (m.step) {
         case Step::granting:
-            effects.send(service(ctx), kv::LeaseGrant{m.campaign, ctx.options.session_ttl});
+            effects.send(service(ctx),
+                         kv::LeaseGrant{m.campaign, ctx.options.session_ttl, ctx.clock});
             return;
         case Step::putting:
             effects.send(service(ctx),
@@ -552,7 +564,9 @@ void EtcdRecipe::cancel_campaign(State& s, Effects& effects) {
 void EtcdRecipe::observe(State& s, const Context& ctx, Effects& effects) {
     Member& m = s.memory.member;
     if (m.observed.empty()) {
-        m.observe = next_request(s);
+        if (m.observe == 0) {
+            m.observe = next_request(s);
+        }
         effects.send(service(ctx),
                      kv::Range{m.observe, std::string(prefix), kv::Order::first_created, 0, 1});
         effects.set_timer(Timer::observe, TimerSpec::fixed(ctx.options.retry_interval));

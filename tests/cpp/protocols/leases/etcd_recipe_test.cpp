@@ -210,13 +210,37 @@ TEST_CASE("etcd_recipe: an expired lease cannot be renewed, even before the poll
     CHECK(renewed(service.clock) == Duration{});
 }
 
-TEST_CASE("etcd_recipe: the service drops duplicated and overtaken requests",
-          "[etcd_recipe][lease]") {
+TEST_CASE("etcd_recipe: a repeated write takes effect once, and gets the same answer again",
+          "[etcd_recipe][lease][safety]") {
+    EtcdNode service(4, 3);
+    service.start();
+    service.receive(1, kv::LeaseGrant{5, seconds(9), Instant{1}});
+    const auto granted = service.sent<kv::LeaseGrantReply>();
+    REQUIRE(granted.size() == 1);
+    service.receive(1, kv::LeaseGrant{5, seconds(9), Instant{2}});
+    CHECK(service.sent<kv::LeaseGrantReply>() == granted);
+    CHECK_FALSE(service.effects.persists());
+    CHECK(service.state.disk.store.leases.size() == 1);
+    // The second put is a Proclaim, which would succeed again.
+    for (const kv::Revision expected : {0, 2}) {
+        kv::Txn txn = put("a", 1, kv::no_lease, expected);
+        txn.request = 6 + expected;
+        service.receive(1, txn);
+        const auto written = service.sent<kv::TxnReply>();
+        const kv::Store store = service.state.disk.store;
+        REQUIRE(written.at(0).second.succeeded);
+        service.receive(1, txn);
+        CHECK(service.sent<kv::TxnReply>() == written);
+        CHECK(service.state.disk.store == store);
+    }
+}
+
+TEST_CASE("etcd_recipe: the service drops overtaken requests", "[etcd_recipe][lease]") {
     EtcdNode service(4, 3);
     service.start();
     service.receive(1, kv::LeaseGrant{5, seconds(9)});
     CHECK(service.sent<kv::LeaseGrantReply>().size() == 1);
-    service.receive(1, kv::LeaseGrant{5, seconds(9)});
+    service.receive(1, kv::LeaseGrant{3, seconds(9)});
     CHECK(service.effects.sends().empty());
     CHECK(service.state.disk.store.leases.size() == 1);
     kv::Txn late = put("a", 1);
@@ -398,7 +422,7 @@ TEST_CASE("etcd_recipe: a lost answer to the put makes no second key",
     CHECK(s.integer(1, "memory.member.revision") == 3);
 }
 
-TEST_CASE("etcd_recipe: a lost reply to a lease grant leaves an unused lease until it expires",
+TEST_CASE("etcd_recipe: a lost reply to a lease grant makes no second lease",
           "[etcd_recipe][lease][fault]") {
     Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
     while (s.in_flight("LeaseGrantReply").empty()) {
@@ -406,10 +430,35 @@ TEST_CASE("etcd_recipe: a lost reply to a lease grant leaves an unused lease unt
     }
     s.act_on_message("drop", s.in_flight("LeaseGrantReply")[0].message);
     s.until(2000);
-    CHECK(s.field(3, "disk.store.leases").get_if<List>()->size() == 3);
-    s.until(12'000);
+    CHECK(s.sent("LeaseGrant") == 2);
     CHECK(s.field(3, "disk.store.leases").get_if<List>()->size() == 2);
-    CHECK(s.all_follow(2));
+    CHECK(s.field(1, "memory.member.step") == Value("waiting"));
+}
+
+TEST_CASE("etcd_recipe: an answer counts even if it takes longer than the retry interval",
+          "[etcd_recipe][lease][liveness]") {
+    Story s("etcd_recipe", 2, plain(), Dict{{"network", network(600)}});
+    // The winner needs three round trips: for its lease, its key and the older keys.
+    s.until(3599);
+    CHECK(s.leader() == no_node);
+    s.until(3600);
+    REQUIRE(s.leader() != no_node);
+    s.until(30'000);
+    CHECK(s.all_follow(s.leader()));
+    CHECK(s.field(3, "disk.store.last_lease") == Value(2));
+    CHECK(s.field(3, "disk.store.revision") == Value(3));
+}
+
+TEST_CASE("etcd_recipe: counted from sending, a session begins with the try that made its lease",
+          "[etcd_recipe][lease][safety]") {
+    Story s("etcd_recipe", 1, plain(Dict{{"count_from", "sending"}}),
+            Dict{{"network", network(5)}});
+    s.until(1);
+    s.cut(nodes({2}), nodes({1}), false);
+    s.until(3999);
+    s.act("heal");
+    s.until(4010);
+    CHECK(s.due_ns(1, "deadline") == seconds(10).ns);
 }
 
 TEST_CASE("etcd_recipe: a lost event is resent when the watch is re-registered",
