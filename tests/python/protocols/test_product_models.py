@@ -125,3 +125,36 @@ def test_a_yarn_manager_that_reconnects_in_time_stays_active() -> None:
     cluster.crash(3, restart_after_ms=8000)
     cluster.run_for(60_000)
     assert (cluster.leader, cluster.metrics["leaderships"]) == (1, 1)
+
+
+def test_etcds_recipe_elects_over_a_slow_link() -> None:
+    # `etcdctl elect` took 3.3 s with etcd 3.4.23, which includes its start and the connection.
+    network = el.Network(round_trip_ms=600, transport="tcp")
+    cluster = el.Cluster(el.EtcdRecipe(2), network=network, seed=1)
+    assert cluster.run_until_leader(3300, agreed=True)
+
+
+@pytest.mark.parametrize(("write_ms", "real_ms"), [(200, 1400), (600, 2000)])
+def test_etcds_recipe_elects_with_a_slow_disk(write_ms: float, real_ms: float) -> None:
+    cluster = el.Cluster(el.EtcdRecipe(5), machine=el.Machine(write_delay_ms=write_ms), seed=1)
+    assert real_ms / 2 < cluster.run_until_leader().at_ms < 2 * real_ms
+
+
+@pytest.mark.parametrize(("init_limit", "has_quorum"), [(3, False), (20, True)])
+def test_init_limit_bounds_a_followers_synchronisation(init_limit: int, has_quorum: bool) -> None:
+    # ZooKeeper 3.8.0 with an fsync of 4 s forms its quorum in 10 s, but none with initLimit=3.
+    zookeeper = el.presets["zookeeper"].make(3, tick_ms=1000, sync_limit=2, init_limit=init_limit)
+    cluster = el.Cluster(zookeeper, seed=1)
+    cluster.crash(3)
+    cluster.set_disk(1, 4000)
+    cluster.run(until=60_000)
+    assert (cluster.agreed and cluster.metrics["leaderships"] == 1) == has_quorum
+
+
+def test_zookeeper_writes_the_sessions_of_many_clients_together() -> None:
+    # ZooKeeper 3.8.0 with an fsync of 600 ms served all twenty within 3.2 s.
+    recipe = el.ZkRecipe(
+        20, session_timeout_ms=10_000, tick_ms=2000, connect_timeout_ms=(3333, 4333)
+    )
+    cluster = el.Cluster(recipe, machine=el.Machine(write_delay_ms=600), seed=1)
+    assert cluster.run_until_leader(3200)
