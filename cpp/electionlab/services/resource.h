@@ -38,8 +38,9 @@ enum class Fencing : std::uint8_t {
 
 struct WorkOptions {
     Fencing fencing = Fencing::token;
-    Duration work_interval = ms(20);
-    Duration work = ms(5);
+    // A leader is usually in the middle of a job, so most pauses delay a write.
+    Duration work_interval = ms(5);
+    Duration work = ms(20);
     std::int64_t jobs = 0;
     bool keeps_working = false;
 
@@ -49,7 +50,7 @@ struct WorkOptions {
     static void describe(Self& self, Visit&& option) {
         option("fencing", self.fencing, "What the resource compares before it accepts a write.");
         option("work_interval_ms", self.work_interval,
-               "Time between a leader's write and its next job, and between retries; above 0.");
+               "Time between a leader's write and its next job; above 0.");
         option("work_ms", self.work, "Time a job takes, from its start to its write; above 0.");
         option("jobs", self.jobs,
                "How many jobs each member does in total, or 0 for no limit. With a limit, a member "

@@ -623,8 +623,10 @@ class WithWorkload final : private Types, public AnyProtocol {
     void ask_to_take_over(const Work& work, const WithWorkloadContext& context,
                           EffectsWithWorkload& effects) const {
         effects.send(context.actors, TakeOver{work.token});
-        if (context.options.work.jobs == 0) {
-            effects.set_timer(next_job_, TimerSpec::fixed(context.options.work.work_interval));
+        if (const WorkOptions& options = context.options.work; options.jobs == 0) {
+            // A busy leader rests for less than a round trip, so the rest alone is too short.
+            const Duration retry = std::max(options.work, options.work_interval);
+            effects.set_timer(next_job_, TimerSpec::fixed(retry));
         } else {
             effects.cancel_timer(next_job_);
         }

@@ -39,9 +39,8 @@ _KINDS_OF_BOUNDS = {"at_least": int, "at_least_ms": float, "invariant": str}
 #: The entries of a cluster's configuration that a student may set in every task. The entry
 #: "actions" schedules faults, and those faults still count towards the task's fault limit.
 _FREE_CONFIG_KEYS = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
-#: The pace of a leader's work on the homework page. It is nearly always in the middle of a job, so
-#: nearly any pause delays a write. The grader accepts any pace, unless the task sets one.
-BUSY = {"work_ms": 47, "work_interval_ms": 3}
+#: The grader accepts any pace of a leader's work, unless the task sets one.
+_PACE_OPTIONS = ("work_ms", "work_interval_ms")
 _MACHINE_CONFIG_KEYS = ("every_node", "nodes", "write_mode")
 
 
@@ -330,7 +329,7 @@ class Task:
         wanted: dict[str, Any] = {o["name"]: o["default"] for o in about["options"]}
         if self.resource is not None:
             wanted["fencing"] = self.resource
-        return {name: value for name, value in wanted.items() if name not in BUSY}
+        return {name: value for name, value in wanted.items() if name not in _PACE_OPTIONS}
 
     def _rules_of_config(self, cluster: Cluster) -> list[Criterion]:
         found = []

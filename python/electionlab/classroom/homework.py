@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from electionlab._util.validation import path_of
-from electionlab.classroom.grading import BUSY, Task, tasks
+from electionlab.classroom.grading import Task, tasks
 from electionlab.classroom.playgrounds import playground_data, round_values, variants
 from electionlab.classroom.submissions import ClassList, checked_seeds
 from electionlab.debugger.page import page_of, write_page
@@ -91,7 +91,7 @@ def _protocol_of(task: Task) -> Protocol:
     """Returns the task's protocol, with five nodes if the task allows it."""
     name, options, (low, high) = task.protocol, dict(task.options), task.nodes
     if task.resource is not None:
-        name, options = WITH_WORKLOAD[name].name, {"fencing": task.resource} | BUSY | options
+        name, options = WITH_WORKLOAD[name].name, {"fencing": task.resource} | options
     # Options such as `priorities` fit only one size, and a task checks them for its largest.
     with contextlib.suppress(ValueError):
         return make_protocol(name, min(max(low, 5), high), options)

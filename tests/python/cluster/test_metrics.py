@@ -141,3 +141,16 @@ def test_the_leader_crash_experiment_waits_for_one_heartbeat_by_default() -> Non
     usual = split(experiments.leader_crash())
     assert usual == split(experiments.leader_crash(after_heartbeats=1))
     assert usual < 0.82 < split(experiments.leader_crash(after_heartbeats=0))
+
+
+@pytest.mark.parametrize("kind", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.ZkRecipe, el.Lease])
+def test_with_the_default_pace_a_paused_leader_usually_writes_late(kind: Any) -> None:
+    fenced = 0
+    for seed in range(30):
+        cluster = el.Cluster(kind(3), resource=el.Resource(fencing="takeover"), seed=seed)
+        cluster.run_until_leader(agreed=True)
+        cluster.run_for(300 + 7 * seed)
+        cluster.pause("leader", resume_after_ms=1000)
+        cluster.run_for(2000)
+        fenced += cluster.resource["refused"] > 0
+    assert fenced >= 18

@@ -155,7 +155,7 @@ def _run_scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -
         initial_leader=1,
         actions=[pauses],
         record=record,
-        resource=Resource(fencing=fencing, work_ms=40.0, work_interval_ms=10.0),
+        resource=Resource(fencing=fencing),
     )
     cluster.run(until=4_000.0)
     return cluster
@@ -166,7 +166,7 @@ def _run_scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -
 
     The leader is repeatedly paused in the middle of a job. How many jobs are done twice?
 
-    A job takes 40 ms. About every 700 ms, the leader is paused for 300 to 600 ms. Meanwhile a new
+    A job takes 20 ms. About every 700 ms, the leader is paused for 300 to 600 ms. Meanwhile a new
     leader is elected and does the unfinished job. The old leader wakes up unaware of this and
     delivers its own result, so the job is done twice. With fencing tokens, the second result is
     refused. The job has still run twice, so its side effects happen twice in any system that does
