@@ -67,6 +67,16 @@ def aligned(rows: Iterable[Iterable[object]]) -> str:
     return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in cells)
 
 
+def html_table(rows: Iterable[Iterable[object]]) -> str:
+    """Writes rows as a table for a notebook. The first row is the heading."""
+
+    def line(tag: str, cells: Iterable[object]) -> str:
+        return f"<tr>{''.join(f'<{tag}>{html.escape(str(c))}</{tag}>' for c in cells)}</tr>"
+
+    heading, *body = rows
+    return f"<table>{line('th', heading)}{''.join(line('td', row) for row in body)}</table>"
+
+
 class PrintsAsTable:
     """Makes a collection print as a table, both in a terminal and in a notebook."""
 
@@ -84,12 +94,7 @@ class PrintsAsTable:
         return f"{aligned(self._table())}\n{self._rows_left_out()}".rstrip()
 
     def _repr_html_(self) -> str:
-        def line(tag: str, cells: list[str]) -> str:
-            return f"<tr>{''.join(f'<{tag}>{html.escape(c)}</{tag}>' for c in cells)}</tr>"
-
-        header, *rows = self._table()
-        body = "".join(line("td", row) for row in rows)
-        return f"<table>{line('th', header)}{body}</table>{self._rows_left_out()}"
+        return html_table(self._table()) + self._rows_left_out()
 
 
 def wrapped(

@@ -84,11 +84,11 @@ ISOLATION = [(100, el.actions.isolate("leader"))]
 @pytest.mark.parametrize(
     ("experiment", "shown", "main"),
     [
-        (X.leader_crash(), "elected agreed", "agreed"),
+        (X.leader_crash(), "agreed", "agreed"),
         (X.cold_start(until="elected"), "elected", "elected"),
-        (X.leader_crash(until="committed"), "elected committed", "committed"),
-        (X.partition(), "elected agreed split_brain", "agreed"),
-        (X.pause(), "elected agreed split_brain", "agreed"),
+        (X.leader_crash(until="committed"), "committed", "committed"),
+        (X.partition(), "agreed split_brain", "agreed"),
+        (X.pause(), "agreed split_brain", "agreed"),
         (
             X.schedule(ISOLATION, initial_leader=1, measure_from=0),
             f"elected agreed {DOWNTIMES}",

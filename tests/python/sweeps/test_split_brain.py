@@ -61,7 +61,7 @@ def test_tables_show_two_leaders_if_any_trial_had_them(timeouts: tuple[int, int]
     assert ("two leaders" in str(result)) == is_seen
     expected = [ms < 10 for ms in timeouts] if is_seen else []
     assert list(result.to_frame().get("split_brain_share", [])) == expected
-    assert ("split_brain_share" in str(result._repr_html_())) == is_seen
+    assert ("two leaders" in result._repr_html_()) == is_seen
 
 
 @pytest.mark.parametrize(("timeouts", "red", "stars"), [((5, 50, 90), 1, [50]), ((2, 5), 2, [])])

@@ -431,13 +431,32 @@ def test_a_table_shows_what_was_swept_and_what_was_asked_for(whole: el.sweeps.Sw
 
     shown = whole.to_frame()
     swept = ["election_timeout_ms", "nodes", "trials"]
-    assert list(shown) == [*swept, *figures("elected_p50", "agreed_p50")]
+    splits = [f"split_votes_share{end}" for end in ("", "_low", "_high")]
+    assert list(shown) == [*swept, *figures("agreed_p50", "agreed_p99"), *splits]
     every = whole.to_frame("all")
     for name in shown:
         assert shown[name].equals(every[name]), name
     asked = el.sweep(el.Raft(3), metrics=["messages", "detection_ms"], trials=5).to_frame()
     means = ["messages_mean", "messages_mean_low", "messages_mean_high"]
-    assert list(asked) == ["trials", *figures("detection_p50"), *means]
+    assert list(asked) == ["trials", *figures("detection_p50", "detection_p99"), *means]
+
+
+def test_a_printed_sweep_shows_the_tail_and_the_split_votes() -> None:
+    protocols = {"raft": el.Raft(5, election_timeout_ms=(150, 200)), "bully": el.Bully(5)}
+    result = el.sweep(over={"protocol": protocols}, trials=1000)
+    times = np.sort(result.column("agreed_ms", point=0))
+    split = np.count_nonzero(result.column("split_votes", point=0))
+    for text in str(result), result._repr_html_():
+        for figure in f"{times[499]:.4g} [", f"{times[989]:.4g} [", f"{split / 10:g} % [":
+            assert figure in text
+        assert text.count(" % [") == 1  # Bully has no votes.
+    assert "split" not in str(result.at(protocol="bully"))
+
+
+def test_too_few_trials_for_a_p99_cause_no_warning() -> None:
+    result = el.sweep(el.Raft(5), trials=20)
+    assert result.to_frame()["agreed_p99_high_ms"][0] == np.inf
+    assert "Warning" not in str(result) + result._repr_html_()
 
 
 def test_estimates_match_hand_calculations() -> None:
