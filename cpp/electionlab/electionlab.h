@@ -67,7 +67,7 @@ Action at(Duration time, const Action& action);
 /// The settings of a run apart from its protocol.
 struct Config {
     std::int64_t seed = 0;  ///< 0 or more; the same seed gives the same run as in Python
-    Delay one_way_delay{ms(5), ms(10)};
+    Delay one_way_delay{ms(5), ms(10)};  ///< with measured samples, the links deliver in order
     double loss_probability = 0;
     double duplicate_probability = 0;
     Delay write_delay = ms(0);        ///< the time that a durable write takes

@@ -116,9 +116,9 @@ def _nfd_s_rate(network: Network, machine: Machine, interval_ms: float, shift_ms
 
     It requires that all heartbeats have independent, identically distributed delays and losses.
     """
-    n = network
-    delay = n.to_config().get("one_way_delay_ms")
-    is_plain = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
+    n, config = network, network.to_config()
+    delay, fifo = config.get("one_way_delay_ms"), config.get("fifo")
+    is_plain = not (n.duplicate_probability or n.reorder_probability or fifo or n.links)
     if not is_plain or n.retransmission_timeout_ms or delay is None or machine != Machine():
         return math.nan
     return nfd_s_quality(

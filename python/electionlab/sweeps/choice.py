@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.text import aligned, compact, counted, wrapped
-from electionlab.model.network import has_tail_over_udp, transports
+from electionlab._util.text import aligned, compact, counted, listed, wrapped
+from electionlab.model.network import overtakes_late_messages, transports
 from electionlab.sweeps import plot_text, remedies
 from electionlab.sweeps.deadlines import NEGLIGIBLE
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
@@ -105,6 +105,12 @@ def cell(estimate: Estimate, show: Callable[[float], str]) -> str:
 
 def _milliseconds(ms: float) -> str:
     return f"{ms:,.0f}" if ms >= 100 else f"{ms:.3g}"
+
+
+def _if(best: Setting) -> str:
+    """Returns a clause about the condition under which the rate holds, or ""."""
+    condition = best.spurious_per_month.condition
+    return condition and f", {condition}"
 
 
 def _but(best: Setting) -> str:
@@ -207,12 +213,15 @@ class Tradeoff:
         if best := self.best:
             what, unit = self._quantity()
             config = self._point(best).definition["config"]
-            if has_tail_over_udp(config["network"]):
-                goal += " over UDP"
+            assumed = []
+            if overtakes_late_messages(config["network"]):
+                assumed.append("later messages overtake a slow one")
             if not (config["actions"] or transports(config["network"], lossy=True)):
-                goal += " if there are no pauses, outages or lost messages"
+                assumed.append("there are no pauses, outages or lost messages")
+            if assumed:
+                goal += f" if {listed(assumed)}"
             return (
-                f"The fastest acceptable setting is {self.label(best)}"
+                f"The fastest acceptable setting is {self.label(best)}{_if(best)}"
                 + (f", but that choice rests on {_ASSUMED}" if other else "")
                 + f". Its {what} is {best.failover_ms.text(unit)}, and it stays within "
                 + f"{goal}{_but(best)}."
@@ -358,11 +367,13 @@ class Tradeoff:
         best, limit = self.best, self.tolerated_per_month
         what, unit = self._quantity()
         title = f"No setting is {'shown to be ' if self._with_verdict(UNDECIDED) else ''}acceptable"
+        # The legend repeats these, because a figure for a paper has no title.
+        caveats = [_if(best), _but(best)] if best else []
         if best:
             title = (
                 f"Fastest acceptable: {self.label(best)},\n"
                 f"with a {what} of {best.failover_ms.text(unit)}"
-            ) + _but(best).replace(" ", "\n", 1)
+            ) + "".join(clause.replace(" ", "\n", 1) for clause in caveats)
         if self._best_within_samples():
             title += "\n(this rests on faults assumed beyond the longest sample)"
         if remedies.for_fixed_timeout(self.sweep.points):
@@ -393,7 +404,7 @@ class Tradeoff:
             title=title,
             caption=plot_text.caption(self.sweep),
             labels_name=plot_text.axes(self.sweep, list(columns)),
-            best_name="best" + (_but(best) if best else ""),
+            best_name="best" + "".join(caveats),
             limit=limit,
             floor=negligible(limit),
             joined=bool(colours) or plot_text.is_ascending(self.sweep),

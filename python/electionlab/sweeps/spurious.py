@@ -32,7 +32,7 @@ from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.cluster.setup_warnings import risky_options, short_wait
 from electionlab.delays import Delay
 from electionlab.experiments import targets_of
-from electionlab.model.network import Machine, Network, has_tail_over_udp, transports
+from electionlab.model.network import Machine, Network, overtakes_late_messages, transports
 from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
@@ -52,6 +52,14 @@ from electionlab.sweeps.repeated_faults import (
 from electionlab.sweeps.silences import Effort, IdleCluster, Job, Sampler, Terms
 
 LOSS, DELAYS, LOSS_AND_DELAYS = "loss", "delays", "loss and delays"
+#: The delays that a leader's messages may wait for, with the words that follow their length.
+_DELAY_WORDS = {
+    "one_way_delay_ms": "one way",
+    "reorder_delay_ms": "for a held message",
+    "write_delay_ms": "for a write",
+    "processing_ms": "for handling a message",
+    "timer_lateness_ms": "for a late timer",
+}
 _AnyRate = TypeVar("_AnyRate", bound=Estimate)
 
 
@@ -68,12 +76,16 @@ class Rate(Estimate):
         high_within_samples: If the lengths of faults are samples, the upper end without the faults
             that are assumed beyond the longest sample. Otherwise it is inf.
         elects: False if the cluster stays without a leader after a cold start.
+        condition: If delays are samples, a clause such as "if no delay exceeds the longest sample
+            (312 ms one way)", because a month has far more messages than most measurements.
+            Otherwise it is "".
     """
 
     causes: Mapping[str, Estimate] = dataclasses.field(default_factory=dict, hash=False)
     notes: tuple[str, ...] = ()
     high_within_samples: float = math.inf
     elects: bool = True
+    condition: str = ""
 
     @property
     def largest_cause(self) -> str | None:
@@ -92,7 +104,7 @@ class Rate(Estimate):
                 return f"at least {value}" if rate.value else "an unknown number of"
             return value if low == high else f"{value} [{low}, {high}]"
 
-        lines = [f"{text(self)} spurious elections a month"]
+        lines = [f"{text(self)} spurious elections a month {self.condition}"]
         if self.largest_cause:
             parts = "; ".join(f"{name} {text(rate)}" for name, rate in self.causes.items())
             alone = f" Each alone: {parts}." if len(self.causes) > 1 else ""
@@ -272,10 +284,10 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault], *, loss_matters: bool) ->
     kinds, lossy = {fault.kind for fault in faults}, transports(idle.config["network"], lossy=True)
     if "UDP" in lossy:
         yield "Loss is over UDP, so the rate does not hold for TCP; see Network(transport='tcp')."
-    elif has_tail_over_udp(idle.config["network"]):
+    elif overtakes_late_messages(idle.config["network"]):
         yield (
-            "Delays are over UDP. Over TCP, one late message holds up all later ones, so the rate "
-            "can be far higher; see Network(transport='tcp')."
+            "Later messages overtake a slow one. If they wait for it, as in a queue or over TCP, "
+            "the rate can be far higher; see Network(fifo=True)."
         )
     # docs/validation/real_elections.md has these measurements.
     if "TCP" in lossy and loss_matters and idle.protocol.facts["streams_heartbeats"]:
@@ -298,16 +310,21 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault], *, loss_matters: bool) ->
                 f"The upper end assumes that one fault in {samples.size + 1:,} outlasts the "
                 f"longest sample, {duration(samples[-1], precise=True)}, with a log-normal tail."
             )
-    if "percentiles" in values_named(idle.config["actions"], "kind"):
-        yield "Beyond the given percentiles or buckets, faults are taken to have a log-normal tail."
-    if {"empirical", "percentiles"} & {*values_named(idle.replace(actions=[]).config, "kind")}:
-        yield (
-            "A month has rarer delays than most measurements. Samples of a delay end at their "
-            "longest, but histograms and percentiles get a log-normal tail."
-        )
+    if "percentiles" in values_named(idle.config, "kind"):
+        yield "Beyond the given percentiles or buckets, times are taken to have a log-normal tail."
     missing = [kind for kind in ("pauses", "outages") if kind not in kinds]
     unasked = f"{listed(missing)} (none were given in actions), and " if missing else ""
     yield f"Left out: {unasked}disks under load."
+
+
+def _condition(config: Mapping[str, Any]) -> str:
+    """Returns `Rate.condition`."""
+    longest = []
+    for name, words in _DELAY_WORDS.items():
+        shapes = (delay for delay in values_named(config, name) if isinstance(delay, dict))
+        if ends := [Delay(one)._samples_ms()[-1] for one in shapes if one["kind"] == "empirical"]:
+            longest.append(f"{duration(max(ends), precise=True)} {words}")
+    return f"if no delay exceeds the longest sample ({', '.join(longest)})" if longest else ""
 
 
 def estimate_rate(
@@ -343,7 +360,8 @@ def estimate_rate(
     # The model of TCP bears on a rate if its error could change the sum, or reach the limit.
     by_loss = sum(causes[name].high for name in (LOSS, LOSS_AND_DELAYS) if name in causes)
     loss_matters = 10 * by_loss >= max(rate.high, effort.limit or effort.negligible)
-    return dataclasses.replace(rate, notes=tuple(_notes(idle, faults, loss_matters=loss_matters)))
+    notes = tuple(_notes(idle, faults, loss_matters=loss_matters))
+    return dataclasses.replace(rate, notes=notes, condition=_condition(idle.config))
 
 
 def _with_cold_starts(rate: Rate, sampler: Sampler) -> Rate:

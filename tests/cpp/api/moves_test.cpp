@@ -116,6 +116,17 @@ TEST_CASE("moves: a wait for a new leader can wait for agreement, and has a limi
     CHECK(patient.explain().state == State::agreed);
 }
 
+TEST_CASE("moves: a link with measured delays delivers in order", "[moves]") {
+    // One heartbeat in fifty is slow. The followers time out only if the later ones wait for it.
+    std::vector<el::Duration> samples(50, el::ms(5));
+    samples.insert(samples.end(), 2, el::ms(1000));
+    el::Cluster cluster(
+        el::Raft(3),
+        {.one_way_delay = electionlab::Distribution::empirical(samples), .initial_leader = 1});
+    cluster.run_for(el::ms(10'000));
+    CHECK(cluster.metrics().candidacies > 0);
+}
+
 TEST_CASE("moves: an election, a crash, a partition and a pause end as the table says", "[moves]") {
     for (const Row& row : table()) {
         CAPTURE(row.name, row.scale);

@@ -159,3 +159,38 @@ def test_samples_are_saved_but_not_printed(tmp_path: Path) -> None:
 def test_quantiles_are_not_taken_for_percentiles() -> None:
     with pytest.raises(ValueError, match=r"times_ms=.*0\.5.*50"):
         delays.percentiles({0.5: 77, 0.99: 81})
+
+
+STALLS = delays.empirical([*np.linspace(7, 9, 90), *np.linspace(60, 300, 10)])
+REGIONS = {1: "east", 2: "east", 3: "west"}
+
+
+def overtakes(cluster: el.Cluster) -> bool:
+    cluster.run_for(10_000)
+    sent = cluster.trace.messages().dropna(subset="delivered_ms").groupby(["sender", "receiver"])
+    return not sent.delivered_ms.is_monotonic_increasing.all()
+
+
+@pytest.mark.parametrize(
+    "delay",
+    [
+        {"one_way_delay_ms": STALLS},
+        {"round_trip_ms": STALLS},
+        {"one_way_delay_ms": 5, "jitter_ms": STALLS},
+        {"round_trip_ms": {"east": {"east": 1, "west": STALLS}}, "regions": REGIONS},
+        {"one_way_delay_ms": 5, "links": {(3, 1): el.Link(one_way_delay_ms=STALLS)}},
+    ],
+    ids=["one way", "round trip", "jitter", "table", "one link"],
+)
+@pytest.mark.parametrize("otherwise", [{}, {"fifo": False}, {"reorder_probability": 0.01}], ids=str)
+def test_a_link_with_samples_delivers_in_order_by_default(delay: Any, otherwise: Any) -> None:
+    network = el.Network(**delay, **otherwise)
+    cluster = el.Cluster(el.Bully(3), network=network, initial_leader=3, seed=1)
+    assert overtakes(cluster) == bool(otherwise)
+
+
+@pytest.mark.parametrize("otherwise", [{}, {"fifo": False}], ids=str)
+def test_samples_that_an_action_sets_are_delivered_in_order_too(otherwise: Any) -> None:
+    cluster = el.Cluster(el.Bully(3), initial_leader=3, seed=1)
+    cluster.set_link(el.Link(one_way_delay_ms=STALLS, **otherwise))
+    assert overtakes(cluster) == bool(otherwise)

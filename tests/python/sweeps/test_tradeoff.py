@@ -242,6 +242,35 @@ def test_a_choice_that_rests_on_the_tail_of_samples_says_so_first() -> None:
             assert ("beyond the longest sample" in text) == says
 
 
+def test_the_best_range_survives_the_pings_that_it_was_chosen_for() -> None:
+    # A ping every 50 ms for 33 minutes. The link stalls 20 times, and then delivers in order.
+    pings = np.random.default_rng(1).uniform(14, 18, 40_000)
+    for start in range(1000, 40_000, 2000):
+        pings[start : start + 6] = [320, 270, 220, 170, 120, 70]
+    assert (np.diff(50 * np.arange(pings.size) + pings) > 300).sum() == 20
+    network = el.Network(round_trip_ms=el.delays.empirical(pings))
+    result = tradeoff(el.Raft(3), ranges(200, 750), network=network, **CHEAP)
+    assert result.best is result.settings[1]
+    assert result.settings[0].spurious_per_month.low > 1000
+
+
+@pytest.mark.parametrize(
+    "setup",
+    [
+        {"network": el.Network(one_way_delay_ms=el.delays.empirical([5, 6, 77]))},
+        {"machine": el.Machine(write_delay_ms=el.delays.empirical([5, 6, 77]))},
+    ],
+    ids=["link", "disk"],
+)
+def test_a_choice_that_holds_up_to_the_longest_delay_names_it_first(setup: Any) -> None:
+    result = tradeoff(el.Raft(3), ranges(2000), **setup, **CHEAP)
+    first_sentence = " ".join(str(result).split()).split(". ")[0]
+    rate = " ".join(str(result.settings[0].spurious_per_month).splitlines()[:2])
+    legend = result.plot(size="paper").get_legend().get_texts()[1].get_text()
+    for text in first_sentence, rate, result.plot().get_title("left"), legend:
+        assert "77 ms" in text.replace("\n", " ")
+
+
 def test_a_setting_whose_short_runs_exceed_the_limit_gets_no_further_trials() -> None:
     """All links to node 1 are bad, so elections go on until that node leads."""
     bad = el.Network(links={((2, 3), 1): el.Link(loss_probability=0.3)})
