@@ -60,7 +60,7 @@ def example(page: str, containing: str, **known: Any) -> dict[str, Any]:
 
 def readme() -> None:
     keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot())
-    keep("quorum", example("../README.md", "plot_votes")["cluster"].trace.plot_votes())
+    keep("quorum", example("../README.md", "plot_roles")["cluster"].trace.plot_roles())
     keep("timeouts", example("../README.md", "timeouts.png")["result"].plot_histogram())
 
 
@@ -77,7 +77,7 @@ def first_page() -> None:
     """The README's two examples, with so few marks that they can be read on a phone."""
     trace = example("../README.md", "el.Cluster(")["cluster"].trace
     ax = Figure((5, 2.7), layout="constrained").subplots()
-    trace.plot(ax=ax, start_ms=270, kinds=["RequestVote", "RequestVoteReply"], state=False)
+    trace.plot(ax=ax, start_ms=170, kinds=["RequestVote", "RequestVoteReply"], state=False)
     write_title(ax, "The leader crashes, and another is elected", "")
     ax.set_xlabel("time (ms), stretched during the election")
     keep("thumbnails/script", ax, dpi=220)

@@ -2,7 +2,7 @@
 
 >>> import electionlab as el
 >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
->>> leader = cluster.run_until_leader()
+>>> leader = cluster.run_until_leader(agreed=True)
 >>> event = cluster.crash(leader.node)
 >>> cluster.run_until_leader().epoch
 2
