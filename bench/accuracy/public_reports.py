@@ -296,7 +296,12 @@ CASES = {
     "consul#916": Case(
         "changes of leader in a minute: {leader_changes}",
         {"": el.Swim(5, suspicion_timeout_ms=0), "if a suspect may object": el.Swim(5)},
-        [at(1000, el.actions.set_link(el.Link(loss_probability=0.5), 5, [1, 2, 3, 4]))],
+        [
+            at(
+                1000,
+                el.actions.set_link(el.Link(loss_probability=0.5), 5, [1, 2, 3, 4], both_ways=True),
+            )
+        ],
         run_ms=61_000,
     ),
     "library-go#1104": Case(
@@ -461,7 +466,7 @@ CASES = {
         [
             at(3000, el.actions.cut(1, 4, both_ways=True)),
             at(12_000, el.actions.heal()),
-            at(12_000, el.actions.set_link(el.Link(one_way_delay_ms=4000), 4, 1, both_ways=False)),
+            at(12_000, el.actions.set_link(el.Link(one_way_delay_ms=4000), 4, 1)),
         ],
         run_ms=40_000,
     ),

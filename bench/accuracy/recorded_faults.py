@@ -163,7 +163,7 @@ def _set_outage(cluster: el.Cluster, fault: str, timeout_ms: float, begins: bool
     """Starts or ends an outage of the API server, which is node 4."""
     if fault == "slow":
         link = el.Link(one_way_delay_ms=CLIENT_GO["slow_ms"] if begins else 0.2)
-        cluster.set_link(link, [1, 2, 3], 4, both_ways=False)
+        cluster.set_link(link, [1, 2, 3], 4)
         return
     cluster.act(el.actions.cut([1, 2, 3], 4) if begins else el.actions.heal())
     if fault == "refusing":  # the model has no error replies, but an instant timeout acts like one

@@ -18,7 +18,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, checked_label, label_of
 from electionlab._util.validation import is_real, real_number
 from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential, printable
-from electionlab.model.network import Link, Network, plain
+from electionlab.model.network import Link, Network, plain, with_default_order
 from electionlab.protocols.catalog import given_options
 
 __all__ = [
@@ -89,12 +89,12 @@ def _format_nodes(nodes: Any) -> str:
     return repr(nodes[0] if isinstance(nodes, list) and len(nodes) == 1 else nodes)
 
 
-def _format_ends(action: Mapping[str, Any], both_ways: bool | None = None) -> list[str]:
+def _format_ends(action: Mapping[str, Any]) -> list[str]:
     ends = [end for end in ("sender", "receiver") if end in action]
     shown = [_format_nodes(action[end]) for end in ends]
     if len(ends) == 1:
         shown = [f"{ends[0]}={shown[0]}"]
-    if action.get("both_ways", both_ways) != both_ways:
+    if action.get("both_ways"):
         shown.append(f"both_ways={action['both_ways']!r}")
     return shown
 
@@ -108,10 +108,10 @@ def _format_action(action: Mapping[str, Any]) -> str:
     kind = action.get("action")
     given = {k: v for k, v in action.items() if k != "action"}
     if kind in ("cut", "heal"):
-        parts = _format_ends(action, both_ways=False)
+        parts = _format_ends(action)
     elif kind == "set_link":
         fields = ", ".join(f"{k}={_format_delay(v)}" for k, v in given["link"].items())
-        parts = [f"Link({fields})", *_format_ends(action, both_ways=True)]
+        parts = [f"Link({fields})", *_format_ends(action)]
     elif kind == "isolate":
         parts = [_format_nodes(given["node"])]
     elif kind == "partition" and len(given["groups"]) == 1:
@@ -359,9 +359,15 @@ def set_link(
     sender: NodesLike | None = None,
     receiver: NodesLike | None = None,
     *,
-    both_ways: bool = True,
+    both_ways: bool = False,
 ) -> Action:
-    """Changes the delay, loss or duplication of some links. By default, changes all links.
+    """Changes the delay, loss or duplication of the links from the senders to the receivers.
+
+    Args:
+        link: The new settings. A field that is None stays as it is.
+        sender: One or more nodes. Omit both ends to change every link.
+        receiver: One or more nodes.
+        both_ways: Also change the opposite direction.
 
     Example:
         >>> import electionlab as el
@@ -373,7 +379,7 @@ def set_link(
     """
     if not isinstance(link, Link):
         raise ValueError(f"link={link!r}: must be an electionlab.Link")
-    settings = link.to_config() if isinstance(link, Network) else plain(link)
+    settings = link.to_config() if isinstance(link, Network) else with_default_order(plain(link))
     if settings.pop("links", None):
         raise ValueError(f"link={link!r}: must have no table and no links; set each link in turn")
     ends = _link_ends("set_link", sender, receiver)

@@ -554,7 +554,7 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
         read_ends(action, in, scope, targets);
     }
     if (has_links(action.kind)) {
-        action.both_ways = in.boolean("both_ways", action.kind == ActionKind::set_link);
+        action.both_ways = in.boolean("both_ways", false);
     }
     if (action.kind == ActionKind::command || action.kind == ActionKind::send ||
         action.kind == ActionKind::set_state) {
@@ -630,7 +630,8 @@ Value Action::to_value() const {
             }
         }
     }
-    if (has_links(kind) && (kind != ActionKind::heal || !groups.empty())) {
+    // Without ends, `heal` and `set_link` apply to all links, so there is no direction to name.
+    if (has_links(kind) && (both_ways || kind == ActionKind::cut || !groups.empty())) {
         add("both_ways", both_ways);
     }
     switch (kind) {

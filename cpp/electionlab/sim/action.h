@@ -216,9 +216,7 @@ struct Action {
     /// a partition has only one group, all other nodes form the second side. For actions on links
     /// and messages, groups[0] holds the senders and groups[1] holds the receivers.
     std::vector<std::vector<NodeId>> groups{};
-    /// Whether an action on links affects both directions. When an action is parsed, the default is
-    /// true for `set_link` and false for `cut` and `heal`.
-    bool both_ways = false;
+    bool both_ways = false;  ///< whether an action on links also affects the opposite direction
     /// The number of the message to deliver, drop, duplicate or delay. If the number is 0, the
     /// action selects the message by its kind (`message_kind`), its sender (groups[0]) and its
     /// receiver (groups[1]). Among the matching messages, it takes the one that was sent first.

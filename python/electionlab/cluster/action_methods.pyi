@@ -227,8 +227,14 @@ class ActionMethods:
                 their rate."""
     def set_disk(self, node: NodeLike, write_delay_ms: DelayLike) -> Event:
         """Makes each of a node's durable writes take ``write_delay_ms`` from now on."""
-    def set_link(self, link: Link, sender: NodesLike | None=None, receiver: NodesLike | None=None, *, both_ways: bool=True) -> Event:
-        """Changes the delay, loss or duplication of some links. By default, changes all links.
+    def set_link(self, link: Link, sender: NodesLike | None=None, receiver: NodesLike | None=None, *, both_ways: bool=False) -> Event:
+        """Changes the delay, loss or duplication of the links from the senders to the receivers.
+
+        Args:
+            link: The new settings. A field that is None stays as it is.
+            sender: One or more nodes. Omit both ends to change every link.
+            receiver: One or more nodes.
+            both_ways: Also change the opposite direction.
 
         Example:
             >>> import electionlab as el

@@ -337,6 +337,7 @@ TEST_CASE("network: on a link that becomes FIFO, new messages stay behind those 
     if (one_link) {
         change.emplace_back("sender", nodes({1}));
         change.emplace_back("receiver", nodes({2}));
+        change.emplace_back("both_ways", true);
     }
     s.act(change);
     s.until(400);

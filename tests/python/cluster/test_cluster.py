@@ -433,7 +433,7 @@ ACTIONS = [
     el.actions.heal(),
     el.actions.set_link(el.Link(loss_probability=0.5, one_way_delay_ms=(1, 2), fifo=True)),
     el.actions.set_link(
-        el.Link(one_way_delay_ms=el.delays.lognormal(6, 0.5)), 1, 2, both_ways=False
+        el.Link(one_way_delay_ms=el.delays.lognormal(6, 0.5)), 1, 2, both_ways=True
     ),
     el.actions.set_clock(2, offset_ms=-3.5, drift_ppm=100),
     el.actions.slow(1, 2.5),

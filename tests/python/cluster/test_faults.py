@@ -137,7 +137,7 @@ def test_set_link_changes_all_links_or_selected_ones() -> None:
     assert cluster.run(lambda c: any(m.sent_ms == c.now for m in messages_in_flight(c)))
     fresh = [m for m in messages_in_flight(cluster) if m.sent_ms == cluster.now]
     assert all(m.at_ms == pytest.approx(m.sent_ms + 33) for m in fresh)  # type: ignore[operator]
-    cluster.set_link(el.Link(loss_probability=1.0), 1, [2, 3], both_ways=False)
+    cluster.set_link(el.Link(loss_probability=1.0), 1, [2, 3])
     cluster.run_for(1500)
     lost = rows(cluster.trace, kind="drop", reason="loss")
     assert len(lost) > 3
@@ -481,3 +481,15 @@ def test_a_number_as_the_length_of_a_random_fault_is_a_constant() -> None:
     for ms, is_up in ((1799, False), (1801, True), (2799, False), (2801, True)):
         cluster.run(until=ms)
         assert (cluster.node(1).role != "down") == is_up
+
+
+@pytest.mark.parametrize("both_ways", [{}, {"both_ways": True}])
+def test_set_link_and_cut_change_the_same_directions(both_ways: Any) -> None:
+    def lost(fault: el.types.Action) -> set[tuple[int, int]]:
+        cluster = el.Cluster(el.Raft(3), initial_leader=1, seed=1, actions=[fault])
+        cluster.run_for(1000)
+        return {(row["peer"], row["node"]) for row in rows(cluster.trace, kind="drop")}
+
+    lossy = el.actions.set_link(el.Link(loss_probability=1), 3, 1, **both_ways)
+    assert lost(lossy) == lost(el.actions.cut(3, 1, **both_ways))
+    assert ((1, 3) in lost(lossy)) == bool(both_ways)

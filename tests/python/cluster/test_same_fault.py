@@ -28,7 +28,7 @@ def spellings(cluster: el.Cluster, end_ms: float, is_quiet: bool) -> Iterator[li
         return [(cluster.now, fault) for fault in faults] + ([(end_ms, repair)] if repair else [])
 
     def lose(probability: float) -> Any:
-        return actions.set_link(el.Link(loss_probability=probability), node, rest)
+        return actions.set_link(el.Link(loss_probability=probability), node, rest, both_ways=True)
 
     yield [
         script(actions.crash("leader", restart_after_ms=lasting_ms)),

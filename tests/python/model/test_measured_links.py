@@ -80,11 +80,11 @@ def test_sweep_files_and_options_describe_the_same_links(tmp_path: Path) -> None
         [[network.links]]
         sender = [1, 2]
         receiver = 3
+        both_ways = true
         one_way_delay_ms = { kind = "percentiles", times_ms = { 50 = 8, "99.9" = 30 } }
         [[network.links]]
         sender = 4
         receiver = 5
-        both_ways = false
         loss_probability = 0.01""")
     network = sweep_arguments(read_toml(tmp_path / "s.toml"))["network"]
     assert list(network.links) == [((1, 2), (3,)), ((3,), (1, 2)), ((4,), (5,))]

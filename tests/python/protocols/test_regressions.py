@@ -68,7 +68,7 @@ def test_a_refused_pre_vote_of_a_higher_term_is_adopted() -> None:
 def test_check_quorum_does_not_count_answers_of_earlier_terms() -> None:
     def steps_down(lost: bool) -> float:
         cluster = el.Cluster(el.Raft(3, check_quorum=True), seed=1, initial_leader=1)
-        cluster.set_link(el.Link(one_way_delay_ms=3000), 2, 1, both_ways=False)
+        cluster.set_link(el.Link(one_way_delay_ms=3000), 2, 1)
         cluster.run(until=1000)
         for node in (3, 1):  # node 3 leads in term 2, then node 1 in term 3
             cluster.fire(node, "election")
