@@ -38,9 +38,9 @@ enum class Fencing : std::uint8_t {
 
 struct WorkOptions {
     Fencing fencing = Fencing::token;
-    // A leader is usually in the middle of a job, so most pauses delay a write.
-    Duration work_interval = ms(5);
-    Duration work = ms(20);
+    // A leader is nearly always in the middle of a job, so nearly any pause delays a write.
+    Duration work_interval = ms(2);
+    Duration work = ms(48);
     std::int64_t jobs = 0;
     bool keeps_working = false;
 

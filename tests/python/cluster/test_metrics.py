@@ -153,4 +153,4 @@ def test_with_the_default_pace_a_paused_leader_usually_writes_late(kind: Any) ->
         cluster.pause("leader", resume_after_ms=1000)
         cluster.run_for(2000)
         fenced += cluster.resource["refused"] > 0
-    assert fenced >= 18
+    assert fenced >= 24

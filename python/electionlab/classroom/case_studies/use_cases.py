@@ -166,7 +166,7 @@ def _run_scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -
 
     The leader is repeatedly paused in the middle of a job. How many jobs are done twice?
 
-    A job takes 20 ms. About every 700 ms, the leader is paused for 300 to 600 ms. Meanwhile a new
+    A job takes 48 ms. About every 700 ms, the leader is paused for 300 to 600 ms. Meanwhile a new
     leader is elected and does the unfinished job. The old leader wakes up unaware of this and
     delivers its own result, so the job is done twice. With fencing tokens, the second result is
     refused. The job has still run twice, so its side effects happen twice in any system that does
