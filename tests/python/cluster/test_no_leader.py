@@ -27,7 +27,7 @@ def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
         (el.ZkLock(3), "connect timeout"),
         (el.ZkRecipe(3), "connect timeout"),
         (el.Lease(3), "lease ttl"),
-        (el.EtcdRecipe(3), "retry interval"),
+        (el.EtcdRecipe(3, session_ttl_ms=1000), "session ttl"),
     ],
     ids=lambda value: getattr(value, "name", None),
 )

@@ -165,7 +165,7 @@ def test_a_value_that_does_not_apply_is_not_censoring() -> None:
 def test_tables_show_censoring_and_warn_once() -> None:
     censored = int(cut().column("censored").sum())
     assert f"{censored} censored" in repr(cut())
-    assert "&gt; 1,000" in cut()._repr_html_()
+    assert "&gt; 1000 [" in cut()._repr_html_()
     for table, flag in (
         (lambda: cut().estimates("agreed_ms"), "at_least"),
         (cut().to_frame, "agreed_p50_at_least"),

@@ -25,8 +25,8 @@ def test_a_sweep_prints_its_estimates_and_marks_lower_bounds() -> None:
     result = el.sweep(el.Raft(3), over, experiment=crash, trials=20, threads=1)
     finished, cut_short = str(result).splitlines()[2:4]
     assert f"{result.estimate('agreed_ms', point=0).value:.4g} [" in finished
-    assert ">" not in finished
-    assert "> 500" in cut_short
+    assert finished.count("> 500") == 1  # One of its trials is unfinished, which decides the p99.
+    assert cut_short.count("> 500") == 2
     result.estimates("censored", "share").to_parquet(io.BytesIO())
 
 
