@@ -76,7 +76,7 @@ def test_a_plugin_class_behaves_like_a_built_in_one(lowest: Any) -> None:
     with pytest.warns(
         UserWarning, match=r"heartbeat_interval_ms=100\.0: not below leader_timeout_ms"
     ):
-        el.Cluster(lowest(5, heartbeat_interval_ms=100))
+        lowest(5, heartbeat_interval_ms=100)
 
 
 def test_a_plugin_supports_faults_and_traces(lowest: Any, tmp_path: Path) -> None:

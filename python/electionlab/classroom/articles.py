@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import dataclasses
 import re
+import warnings
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from electionlab._util.validation import UsageWarning
 from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.page import page_of
 from electionlab.model.network import Network, Resource
@@ -93,7 +95,11 @@ def failover(timeout_ms: tuple[int, int], *, head_start_ms: int = 0, seed: int =
 
 def healthy(shortest_ms: int) -> Cluster:
     """Nothing fails. The timeouts lie between ``shortest_ms`` and twice as much."""
-    protocol = Raft(5, election_timeout_ms=(shortest_ms, 2 * shortest_ms), heartbeat_interval_ms=50)
+    with warnings.catch_warnings():  # the figure shows what the warning is about
+        warnings.simplefilter("ignore", UsageWarning)
+        protocol = Raft(
+            5, election_timeout_ms=(shortest_ms, 2 * shortest_ms), heartbeat_interval_ms=50
+        )
     cluster = Cluster(protocol, seed=1, network=STEADY, initial_leader=1)
     cluster.run(until=490)
     return cluster

@@ -17,7 +17,7 @@ from electionlab._util.validation import MAX_MS, UsageWarning, real_number, user
 from electionlab.actions import Action, NodesLike, nodes_of
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import Leader, NoLeader
-from electionlab.cluster.setup_warnings import setup_warnings
+from electionlab.cluster.setup_warnings import short_wait
 from electionlab.model.network import Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
@@ -284,7 +284,7 @@ def run_election(
         actions=actions,
         seed=seed,
     )
-    for warning in setup_warnings(protocol, cluster.config):
+    if warning := short_wait(protocol, cluster.config):
         warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
     causes = _TimeoutCauses(cluster)
     stop_watching = cluster.observe(causes)

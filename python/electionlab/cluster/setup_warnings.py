@@ -6,7 +6,6 @@ import itertools
 from collections.abc import Mapping
 from typing import Any
 
-from electionlab import _core
 from electionlab._util.text import duration
 from electionlab.model.network import worst_link
 from electionlab.protocols.catalog import Protocol, own_policy
@@ -15,17 +14,7 @@ from electionlab.protocols.catalog import Protocol, own_policy
 def setup_warnings(protocol: Any, config: Mapping[str, Any]) -> list[str]:
     """Returns the warnings for a protocol with a run's configuration."""
     found = short_wait(protocol, config), _initial_claim(protocol, config)
-    return [warning for warning in (*risky_options(protocol), *found) if warning]
-
-
-def risky_options(protocol: Any) -> list[str]:
-    """Returns the protocol's own warnings, such as of heartbeats that are slower than a timeout.
-
-    They wait until the protocol runs, because a sweep may still replace the options.
-    """
-    if not isinstance(protocol, Protocol):
-        return []
-    return _core.option_warnings(protocol.engine_name, protocol.nodes, protocol._with_ids())
+    return [warning for warning in found if warning]
 
 
 def short_wait(protocol: Any, config: Mapping[str, Any]) -> str:

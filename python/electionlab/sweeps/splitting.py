@@ -28,7 +28,6 @@ from electionlab._util.validation import (
     whole_number,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.setup_warnings import risky_options
 from electionlab.experiments import (
     ColdStart,
     Experiment,
@@ -245,8 +244,6 @@ def tail(
     ending = experiment.replaced(until=_UNTIL_BY_METRIC[metric], horizon_ms=above_ms)
     base = Base(protocol, ending, network, machine, actions, options, machines)
     (point,) = make_points(base, [{}], seed)
-    for warning in risky_options(protocol):
-        warn_direct_caller(warning)
     warn_if_changed = watch_parameters([own_policy(protocol)])
     work = point.work
     assert work is not None

@@ -29,7 +29,7 @@ from electionlab._util.validation import (
 )
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.cluster.setup_warnings import risky_options, short_wait
+from electionlab.cluster.setup_warnings import short_wait
 from electionlab.delays import Delay
 from electionlab.experiments import targets_of
 from electionlab.model.network import Machine, Network, overtakes_late_messages, transports
@@ -210,8 +210,6 @@ def spurious_elections(
         max_trials_of(protocol, max_trials, 100_000),
     )
     check_model([idle])
-    for warning in risky_options(protocol):
-        warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
     if progress is not False:
         state_cost([(idle, effort)])
     warn_if_changed = watch_parameters([policy])

@@ -469,13 +469,13 @@ def test_command_arguments_must_be_finite(value: float) -> None:
 )
 def test_a_heartbeat_that_is_not_more_frequent_than_the_timeout_warns(make: Any, said: str) -> None:
     with pytest.warns(UserWarning, match=said):
-        el.Cluster(make())
+        assert make().nodes == 3
 
 
 def test_ordinary_heartbeat_intervals_do_not_warn(recwarn: pytest.WarningsRecorder) -> None:
     for name in el.protocols.PROTOCOLS:
-        el.Cluster(el.protocols.make_protocol(name, 3))
-        el.Cluster(el.studies.comparable(name, 3))
+        el.protocols.make_protocol(name, 3)
+        el.studies.comparable(name, 3)
     assert len(recwarn) == 0
 
 

@@ -101,11 +101,3 @@ def test_the_wait_is_each_nodes_own_and_only_the_links_of_the_election_count() -
     el.Cluster(el.Lease(3), network=el.Network(links={(1, 2): slow}))
     with pytest.warns(UsageWarning):
         el.Cluster(el.Lease(3), network=el.Network(links={(1, 4): slow}))
-
-
-def test_a_sweep_warns_only_of_the_timeouts_that_it_runs() -> None:
-    protocol = el.Raft(5, heartbeat_interval_ms=200)
-    el.sweep(protocol, {"election_timeout_ms": [(1000, 2000)]}, trials=5)
-    with pytest.warns(UsageWarning, match=r"heartbeat_interval_ms=200.*point 1") as caught:
-        el.sweep(protocol, {"election_timeout_ms": [(1000, 2000), (200, 2000)]}, trials=5)
-    assert len(caught) == 1

@@ -272,15 +272,15 @@ def test_heartbeats_slower_than_the_timeout_are_allowed_with_a_warning(name: str
     ((option, value),) = LATE[name].items()
     defaults = el.protocols.make_protocol(name, 5).options
     times = {key: time for key, time in defaults.items() if key.endswith("_ms")}
-    protocol = el.protocols.make_protocol(name, 5, times | LATE[name])
     with pytest.warns(UserWarning, match=rf"{option}={value}(\.0)?: not below \w+="):
-        cluster = el.Cluster(protocol, seed=4)
+        protocol = el.protocols.make_protocol(name, 5, times | LATE[name])
+    cluster = el.Cluster(protocol, seed=4)
     cluster.run(until=20_000)
     assert cluster.event_count < 100_000
     assert cluster.metrics["first_leader_ms"] is not None
     assert cluster.violations == []
     below = type(protocol)(5, **{option: value - 1})
-    assert el.Cluster(below).protocol.options[option] == value - 1
+    assert below.options[option] == value - 1
 
 
 def test_the_slow_heartbeat_test_covers_every_protocol_with_heartbeats() -> None:

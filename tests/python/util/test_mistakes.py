@@ -58,7 +58,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("el.Raft(5, seed=1)", ValueError, "Cluster( seed"),
     ("el.Raft(5, election_timeout=(150, 300))", ValueError, "election_timeout_ms?"),
     ("el.Raft(5, election_timeout_ms=(300, 150))", ValueError, "election_timeout_ms min max"),
-    ("el.Cluster(el.Raft(5, election_timeout_ms=(0.15, 0.3)))", UsageWarning, "heartbeat_interval"),
+    ("el.Raft(5, election_timeout_ms=(0.15, 0.3))", UsageWarning, "heartbeat_interval_ms"),
     ("el.Raft(5, election_timeout_ms='150-300')", ValueError, "election_timeout_ms (min,"),
     ("el.Raft(5, tick_ms=datetime.timedelta(seconds=1))", ValueError, "tick_ms total_seconds"),
     ("el.Raft(3, pre_vote='yes')", ValueError, "pre_vote"),
