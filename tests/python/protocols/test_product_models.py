@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import Any
 
 import numpy as np
@@ -140,11 +141,32 @@ def test_etcds_recipe_elects_with_a_slow_disk(write_ms: float, real_ms: float) -
     assert real_ms / 2 < cluster.run_until_leader().at_ms < 2 * real_ms
 
 
+@pytest.mark.parametrize(("round_trip_ms", "works"), [(2800, True), (3000, False)])
+def test_etcds_recipe_warns_of_a_link_on_which_sessions_end(
+    round_trip_ms: int, works: bool
+) -> None:
+    recipe, network = el.EtcdRecipe(2, session_ttl_ms=5000), el.Network(round_trip_ms=round_trip_ms)
+    with nullcontext() if works else pytest.warns(el.types.UsageWarning, match="session_ttl_ms"):
+        cluster = el.Cluster(recipe, network=network, seed=1)
+    cluster.run(until=300_000)
+    assert (cluster.metrics["leaderships"] == 1) == works
+
+
+def test_a_follower_that_waits_for_up_to_date_gives_up_after_sync_limit() -> None:
+    cluster = el.Cluster(el.presets["zookeeper"].make(3), seed=1)
+    cluster.crash(cluster.run_until_leader())
+    cluster.run_until_new_leader()
+    assert cluster.failovers[0].elected_ms < 11_000
+
+
+@pytest.mark.parametrize("write_mode", ["blocking", "pipelined"])
 @pytest.mark.parametrize(("init_limit", "has_quorum"), [(3, False), (20, True)])
-def test_init_limit_bounds_a_followers_synchronisation(init_limit: int, has_quorum: bool) -> None:
+def test_init_limit_bounds_a_followers_synchronisation(
+    init_limit: int, has_quorum: bool, write_mode: str
+) -> None:
     # ZooKeeper 3.8.0 with an fsync of 4 s forms its quorum in 10 s, but none with initLimit=3.
     zookeeper = el.presets["zookeeper"].make(3, tick_ms=1000, sync_limit=2, init_limit=init_limit)
-    cluster = el.Cluster(zookeeper, seed=1)
+    cluster = el.Cluster(zookeeper, seed=1, write_mode=write_mode)
     cluster.crash(3)
     cluster.set_disk(1, 4000)
     cluster.run(until=60_000)

@@ -181,6 +181,12 @@ EL_SMALL Facts Zab::facts(const Options& options, NodeId) {
             .deadlines = {.reply = capped_product(options.tick, options.sync_limit - 1)}};
 }
 
+// The timeout of a socket's read begins only when the follower has finished its own write. So
+// init_limit, and not sync_limit, decides how slow a follower's disk may be.
+WriteRules Zab::write_rules(const Options&) {
+    return {.timers_after_write = std::uint64_t{1} << static_cast<unsigned>(Timer::read)};
+}
+
 View Zab::view(const State& s, const Context& ctx) {
     const Memory& m = s.memory;
     if (m.peer == Peer::following) {
@@ -534,9 +540,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const NewLeader& m, Effe
         synchronise(s, m, effects);
         effects.persist();
         s.memory.stage = Stage::synchronised;
-        // The writes of this node and of the quorum belong to the synchronisation, so the shorter
-        // timeout begins only with UpToDate.
-        effects.set_timer(Timer::read, ctx.options.init_time());
+        effects.set_timer(Timer::read, ctx.options.sync_time());
     }
     effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
 }

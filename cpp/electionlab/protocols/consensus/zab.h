@@ -406,6 +406,7 @@ struct Zab {
     static View view(const State& s, const Context& ctx);
     static About about();
     static Facts facts(const Options& options, NodeId nodes);
+    static WriteRules write_rules(const Options& options);
     static constexpr auto display = zab_display;
     static constexpr std::array<Invariant<Zab>, 3> invariants();
     static std::vector<Property<Zab>> properties();

@@ -383,10 +383,9 @@ TEST_CASE("zab: a follower persists history and epoch before its ACK, and follow
     CHECK(node.state.disk.current_epoch == 1);
     CHECK(node.state.disk.last_zxid == Zxid{0, 7});
     CHECK(node.sent<Zab::Ack>().size() == 1);
-    CHECK(armed_ms(node, Zab::Timer::read) == 400);
+    CHECK(armed_ms(node, Zab::Timer::read) == 200);
     CHECK(node.view() == View{Role::follower, no_node, 1});
     node.receive(3, Zab::UpToDate{1});
-    CHECK(armed_ms(node, Zab::Timer::read) == 200);
     CHECK(node.view() == View{Role::follower, 3, 1});
     node.receive(3, Zab::Ping{1});
     CHECK(node.sent<Zab::Ping>().size() == 1);
