@@ -33,7 +33,7 @@ def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
 )
 def test_the_reason_names_a_network_slower_than_every_timeout(protocol: Any, timeout: str) -> None:
     explanation = reason(el.Cluster(protocol, network=FAR, seed=1))
-    assert f"a round trip takes longer than the {timeout} (about 1400 ms" in explanation
+    assert f"a round trip takes longer than the {timeout} allows (about 1400 ms" in explanation
 
 
 def test_disk_and_processing_delays_count_towards_the_round_trip() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
 import pytest
 
 import electionlab as el
@@ -26,7 +27,9 @@ def test_a_round_trip_beyond_the_wait_names_the_option_that_cures_it(name: str) 
     slow = el.Network(one_way_delay_ms=0.51 * wait_ms)
     with pytest.warns(UsageWarning, match=option):
         el.Cluster(protocol, network=slow)
-    el.Cluster(protocol.replace(**{option: 1.1 * wait_ms}), network=slow)
+    # A wait may be only a part of its option, as that for a keep-alive is of the TTL.
+    longer_ms = 11 * np.max(protocol.options[option]) / 10
+    el.Cluster(protocol.replace(**{option: longer_ms}), network=slow)
 
 
 def test_a_round_trip_adds_the_delays_of_both_directions() -> None:

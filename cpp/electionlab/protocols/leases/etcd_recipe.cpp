@@ -80,7 +80,9 @@ EL_SMALL Facts EtcdRecipe::facts(const Options& options, NodeId) {
         .resign_command = "Requeue",
         .members_talk = false,
         .timers_drift = true,
-        .reply_timeout = {options.session_ttl, "session_ttl_ms"},
+        // A keep-alive leaves a third of the TTL and up to a poll after the last reply.
+        .reply_timeout = {{options.session_ttl.ns / 3 * 2 - options.keep_alive_poll.ns},
+                          "session_ttl_ms"},
         // Two round trips, a third of the TTL and a poll lie between two keep-alives.
         .deadlines = {.request = {options.session_ttl.ns / 3 - options.keep_alive_poll.ns / 2}}};
 }
