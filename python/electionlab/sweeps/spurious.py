@@ -282,7 +282,7 @@ def _notes(idle: IdleCluster, faults: Sequence[Fault], *, loss_matters: bool) ->
     kinds, lossy = {fault.kind for fault in faults}, transports(idle.config["network"], lossy=True)
     if "UDP" in lossy:
         yield "Loss is over UDP, so the rate does not hold for TCP; see Network(transport='tcp')."
-    elif overtakes_late_messages(idle.config["network"]):
+    if overtakes_late_messages(idle.config["network"]):
         yield (
             "Later messages overtake a slow one. If they wait for it, as in a queue or over TCP, "
             "the rate can be far higher; see Network(fifo=True)."

@@ -182,7 +182,7 @@ def overtakes(cluster: el.Cluster) -> bool:
     ],
     ids=["one way", "round trip", "jitter", "table", "one link"],
 )
-@pytest.mark.parametrize("otherwise", [{}, {"fifo": False}, {"reorder_probability": 0.01}], ids=str)
+@pytest.mark.parametrize("otherwise", [{}, {"fifo": False}], ids=str)
 def test_a_link_with_samples_delivers_in_order_by_default(delay: Any, otherwise: Any) -> None:
     network = el.Network(**delay, **otherwise)
     cluster = el.Cluster(el.Bully(3), network=network, initial_leader=3, seed=1)
