@@ -530,7 +530,7 @@ def test_an_overlap_that_takes_no_time_is_not_printed_as_zero() -> None:
     found = compare(["raft", "zk_recipe"], **FEW)
     assert found.measurement("zk_recipe", "time_with_two_leaders", "pause").value == 0
     assert cell(found, "zk_recipe", "two leaders") == "< 0.01 %, different epochs (pause)"
-    assert "services behind zk_recipe never crash" in str(found)
+    assert "never crash, which favours zk_recipe." in str(found)
 
 
 def test_costs_agree_with_the_closed_forms(three: Comparison) -> None:

@@ -60,15 +60,22 @@ class Measurement(Estimate):
         return f"{text} ({self.unfinished})" if self.censored else text
 
 
-def number_text(one: Estimate, *, interval: bool = False, whole: bool = False) -> str:
+def number_text(
+    one: Estimate, *, interval: bool = False, whole: bool = False, beside: Estimate | None = None
+) -> str:
     """Writes an estimate with the digits that its runs support, such as "4200" or "> 80000".
 
     Args:
         one: The estimate.
         interval: Whether to add the confidence interval in brackets, if there is one.
         whole: Whether it is a number of things, which is written without decimals.
+        beside: Another estimate in the same cell. If the two are close, both end at the same digit.
     """
     place = _last_place(one, interval=interval)
+    if beside is not None and abs(one.value - beside.value) < 10 ** (
+        coarser := max(place, _last_place(beside, interval=interval))
+    ):
+        place = coarser
     if whole:
         place = max(place, 0) if math.isfinite(one.low) and one.low < one.high else 0
     # Rounding a lower bound up would claim more than the runs have shown.

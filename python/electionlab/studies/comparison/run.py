@@ -277,7 +277,9 @@ class Comparison:
         ]
 
     def _performance(self, name: str, election: str) -> list[str]:
-        times = (number_text(self.measurement(name, f"{election}_ms_{q}")) for q in ("p50", "p95"))
+        median, p95 = (self.measurement(name, f"{election}_ms_{q}") for q in ("p50", "p95"))
+        # Rounded at different digits, the median could seem to be above the p95.
+        times = number_text(median, beside=p95), number_text(p95, beside=median)
         messages = self.measurement(name, f"{election}_messages")
         return [" / ".join(times) + " ms", number_text(messages, whole=True)]
 
@@ -339,13 +341,14 @@ class Comparison:
                 "A protocol that elects only once gets one fault during that election. Its time "
                 "and messages are measured without faults."
             )
-        notes.append(
-            "Messages are a mean, without routine heartbeats, renewals and polls. A ring of n "
-            "nodes costs more than 2n, because several start at once and any acknowledgements "
-            "count too."
-        )
+        notes.append("Messages are a mean, without routine heartbeats, renewals and polls.")
+        if any(subject.protocol.topology.directed for subject in subjects):
+            notes[-1] += (
+                " A ring of n nodes costs more than 2n, because several start at once and any "
+                "acknowledgements count too."
+            )
         if served := [s.label for s in subjects if actors_of(s.protocol) > s.protocol.nodes]:
-            notes.append(f"The services behind {listed(served)} never crash.")
+            notes.append(f"Services never crash, which favours {listed(served)}.")
         for name in self.protocols:
             if unfinished := self._unfinished_text(name):
                 notes.append(f'{name}: {unfinished} did not finish; ">" marks a lower bound.')
