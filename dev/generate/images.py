@@ -75,9 +75,11 @@ def stepping() -> None:
 
 def first_page() -> None:
     """The README's two examples, with so few marks that they can be read on a phone."""
-    trace = example("../README.md", "el.Cluster(")["cluster"].trace
+    cluster = example("../README.md", "el.Cluster(")["cluster"]
+    cluster.run_for(100)  # so that the new leader's bar has room for its label
+    trace = cluster.trace
     ax = Figure((5, 2.7), layout="constrained").subplots()
-    trace.plot(ax=ax, start_ms=170, kinds=["RequestVote", "RequestVoteReply"], state=False)
+    trace.plot(ax=ax, start_ms=171, kinds=["RequestVote", "RequestVoteReply"], state=False)
     write_title(ax, "The leader crashes, and another is elected", "")
     ax.set_xlabel("time (ms), stretched during the election")
     keep("thumbnails/script", ax, dpi=220)
