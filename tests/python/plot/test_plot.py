@@ -267,7 +267,7 @@ def test_a_stale_write_is_the_only_coloured_arrow(name: str, verdict: str) -> No
 
 def test_the_marked_stale_writes_are_those_that_the_resource_counts() -> None:
     total = 0
-    for election, seed in itertools.product((el.Bully(4), el.Lease(3)), (1, 2, 3)):
+    for election, seed in itertools.product((el.Bully(4), el.Lease(3)), range(10)):
         cluster = random_faults(election, seed, resource=el.Resource(fencing="none"))
         marked = sum(write.accepted for write in timeline.stale_writes(cluster.trace))
         assert marked == cluster.resource["stale"]
