@@ -143,7 +143,6 @@ def protocols_stub(module: ModuleType) -> str:
         "    def _changed_options(self) -> dict[str, Any]: ...",
         "    def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...",
         "    def _topology(self) -> dict[str, Any]: ...",
-        "    def _with_ids(self) -> dict[str, Any]: ...",
         "    def __eq__(self, other: object) -> bool: ...",
         "    __hash__: ClassVar[None]  # type: ignore[assignment]",
         "    @property",

@@ -52,7 +52,8 @@ def test_no_option_jumps_or_objects_while_the_timeout_grows(name: str) -> None:
 
 
 def test_a_timeout_does_not_follow_its_interval() -> None:
-    assert el.Raft(3, heartbeat_interval_ms=150).options["election_timeout_ms"] == [150, 300]
+    with pytest.warns(el.types.UsageWarning, match="election_timeout_ms"):
+        assert el.Raft(3, heartbeat_interval_ms=150).options["election_timeout_ms"] == [150, 300]
     with pytest.raises(ValueError, match="session_timeout_ms"):
         el.ZkRecipe(3, tick_ms=2000)
     with pytest.raises(ValueError, match="lease_ttl_ms"):
