@@ -348,7 +348,7 @@ class Comparison:
                 "acknowledgements count too."
             )
         if served := [s.label for s in subjects if actors_of(s.protocol) > s.protocol.nodes]:
-            notes.append(f"Services never crash, which favours {listed(served)}.")
+            notes.append(f"The services never crash, which favours {listed(served)}.")
         for name in self.protocols:
             if unfinished := self._unfinished_text(name):
                 notes.append(f'{name}: {unfinished} did not finish; ">" marks a lower bound.')
