@@ -64,7 +64,8 @@ quick_files=(
     tests/python/debugger/test_debugger.py
     tests/python/plot/test_plot.py
     tests/python/protocols/test_{moves,protocols}.py
-    tests/python/sweeps/test_{plot,sweeps,tradeoff}.py
+    tests/python/sweeps/test_{plot,sweeps}.py
+    tests/python/sweeps/timeout_choice/test_tradeoff.py
     tests/python/traces/test_{saved_files,trace}.py
 )
 

@@ -10,7 +10,7 @@ import warnings
 from typing import Any, NamedTuple
 
 import electionlab as el
-from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS
 
 HOUR_MS = 3_600_000
 ETCD = el.presets["etcd"]

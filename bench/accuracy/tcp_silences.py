@@ -30,7 +30,7 @@ import pandas as pd
 
 import electionlab as el
 from electionlab import _core
-from electionlab.sweeps.rare_causes import chance_of_resends
+from electionlab.sweeps.rare_events.rare_causes import chance_of_resends
 
 DATA = Path(__file__).parent / "data/tcp"
 #: How many seconds each plan runs.

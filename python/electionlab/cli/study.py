@@ -30,7 +30,7 @@ from electionlab.cli.output import (
 from electionlab.model.network import Network
 from electionlab.studies import detectors as detection
 from electionlab.studies import fig16 as figure16
-from electionlab.sweeps.choice import cell
+from electionlab.sweeps.timeout_choice.choice import cell
 
 
 def fig16(

@@ -15,7 +15,7 @@ from electionlab import _core, delays
 from electionlab.model.network import plain
 from electionlab.sweeps.chunks import Progress
 from electionlab.sweeps.points import Base, make_points
-from electionlab.sweeps.rare_causes import chance_above
+from electionlab.sweeps.rare_events.rare_causes import chance_above
 
 SAMPLES = delays.lognormal(2, 1, min_ms=4).sample_ms(2000)
 PINGS = delays.empirical(SAMPLES)

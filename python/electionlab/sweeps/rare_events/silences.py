@@ -23,10 +23,10 @@ from electionlab.model.network import Link, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol, own_policy, with_named_policy
 from electionlab.sweeps import intervals
-from electionlab.sweeps.deadlines import MONTH_MS, Traffic, missed_deadlines
 from electionlab.sweeps.estimates import Array, Estimate
 from electionlab.sweeps.points import Work
-from electionlab.sweeps.rare_causes import chance_above, values_named
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS, Traffic, missed_deadlines
+from electionlab.sweeps.rare_events.rare_causes import chance_above, values_named
 
 #: The longest silence, as a multiple of the time in which an isolated leader loses its role.
 _MAX_SILENCE_FACTOR = 1.4

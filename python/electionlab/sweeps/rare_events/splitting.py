@@ -42,7 +42,7 @@ from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
 from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.points import Base, Point, make_points
-from electionlab.sweeps.rare_causes import missed_causes
+from electionlab.sweeps.rare_events.rare_causes import missed_causes
 from electionlab.sweeps.replay import NO_LIMIT, start_trial
 
 if TYPE_CHECKING:

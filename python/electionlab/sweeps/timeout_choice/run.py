@@ -37,8 +37,22 @@ from electionlab.experiments import Experiment
 from electionlab.model.network import Machine, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol
-from electionlab.sweeps import silences, split_brain, spurious
-from electionlab.sweeps.choice import (
+from electionlab.sweeps import split_brain
+from electionlab.sweeps.estimates import (
+    Estimate,
+    Statistic,
+    check_statistic,
+    difference,
+    threshold_of,
+)
+from electionlab.sweeps.points import action_list
+from electionlab.sweeps.rare_events import silences, spurious
+from electionlab.sweeps.rare_events.repeated_faults import check_faults
+from electionlab.sweeps.rare_events.spurious import Rate
+from electionlab.sweeps.result import FAILOVER_METRICS, Sweep
+from electionlab.sweeps.run import Precision, requested_metrics, sweep, warnings_of
+from electionlab.sweeps.samplers import points_of
+from electionlab.sweeps.timeout_choice.choice import (
     ACCEPTABLE,
     NO_LEADER,
     TOO_MANY,
@@ -50,19 +64,6 @@ from electionlab.sweeps.choice import (
     choose,
     verdict,
 )
-from electionlab.sweeps.estimates import (
-    Estimate,
-    Statistic,
-    check_statistic,
-    difference,
-    threshold_of,
-)
-from electionlab.sweeps.points import action_list
-from electionlab.sweeps.repeated_faults import check_faults
-from electionlab.sweeps.result import FAILOVER_METRICS, Sweep
-from electionlab.sweeps.run import Precision, requested_metrics, sweep, warnings_of
-from electionlab.sweeps.samplers import points_of
-from electionlab.sweeps.spurious import Rate
 
 if TYPE_CHECKING:
     import os

@@ -14,9 +14,9 @@ from electionlab.cluster.setup_warnings import short_wait
 from electionlab.model.network import transports
 from electionlab.protocols.catalog import Protocol
 from electionlab.sweeps.points import Point, fixed_timeout_warning
-from electionlab.sweeps.rare_causes import values_named
-from electionlab.sweeps.repeated_faults import KINDS
-from electionlab.sweeps.spurious import DELAYS, LOSS, LOSS_AND_DELAYS
+from electionlab.sweeps.rare_events.rare_causes import values_named
+from electionlab.sweeps.rare_events.repeated_faults import KINDS
+from electionlab.sweeps.rare_events.spurious import DELAYS, LOSS, LOSS_AND_DELAYS
 
 
 def _fact(protocol: Protocol, name: str) -> float:

@@ -8,7 +8,7 @@ import pytest
 import tcp_silences
 
 import electionlab as el
-from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS
 from tests.python.model.python_protocols import PythonRaft
 
 MEASURED = pd.read_csv(tcp_silences.DATA / "silences.csv")

@@ -16,7 +16,7 @@ import numpy as np
 
 from electionlab import _core
 from electionlab.sweeps.estimates import Array
-from electionlab.sweeps.rare_causes import chance_above, chance_of_resends, values_named
+from electionlab.sweeps.rare_events.rare_causes import chance_above, chance_of_resends, values_named
 
 MONTH_MS = 30 * 24 * 3_600_000.0
 #: Rates below this one are not told apart. It is one election in eight years.

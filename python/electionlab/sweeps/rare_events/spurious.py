@@ -36,20 +36,21 @@ from electionlab.model.network import Machine, Network, overtakes_late_messages,
 from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
-from electionlab.sweeps import intervals, silences
-from electionlab.sweeps.deadlines import MONTH_MS, NEGLIGIBLE
+from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.plot_text import describe_target
 from electionlab.sweeps.points import action_list
-from electionlab.sweeps.rare_causes import values_named, with_loss
-from electionlab.sweeps.repeated_faults import (
+from electionlab.sweeps.rare_events import silences
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS, NEGLIGIBLE
+from electionlab.sweeps.rare_events.rare_causes import values_named, with_loss
+from electionlab.sweeps.rare_events.repeated_faults import (
     Fault,
     check_faults,
     coincidences,
     fault_rate,
     faults_of,
 )
-from electionlab.sweeps.silences import Effort, IdleCluster, Job, Sampler, Terms
+from electionlab.sweeps.rare_events.silences import Effort, IdleCluster, Job, Sampler, Terms
 
 LOSS, DELAYS, LOSS_AND_DELAYS = "loss", "delays", "loss and delays"
 #: The delays that a leader's messages may wait for, with the words that follow their length.

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.text import aligned, compact, counted, listed, wrapped
 from electionlab.model.network import overtakes_late_messages, transports
-from electionlab.sweeps import plot_text, remedies
-from electionlab.sweeps.deadlines import NEGLIGIBLE
+from electionlab.sweeps import plot_text
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
+from electionlab.sweeps.rare_events.deadlines import NEGLIGIBLE
+from electionlab.sweeps.timeout_choice import remedies
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -22,8 +23,8 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
     from electionlab.sweeps.points import Point
+    from electionlab.sweeps.rare_events.spurious import Rate
     from electionlab.sweeps.result import Sweep
-    from electionlab.sweeps.spurious import Rate
 
 #: The verdicts on a setting without an objection.
 ACCEPTABLE, UNDECIDED, TOO_MANY = "acceptable", "may exceed the limit", "too many elections"

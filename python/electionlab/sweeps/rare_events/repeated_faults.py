@@ -17,10 +17,10 @@ import numpy as np
 from electionlab.actions import Action
 from electionlab.delays import Delay, empirical
 from electionlab.model.survival import exceeded_by, survival, with_tail
-from electionlab.sweeps.deadlines import MONTH_MS, missed_deadlines
 from electionlab.sweeps.estimates import Array, Estimate
-from electionlab.sweeps.rare_causes import chance_above
-from electionlab.sweeps.silences import Effort, IdleCluster, Sampler, Terms
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS, missed_deadlines
+from electionlab.sweeps.rare_events.rare_causes import chance_above
+from electionlab.sweeps.rare_events.silences import Effort, IdleCluster, Sampler, Terms
 
 #: The actions that the rate allows for, with the name of their cause.
 KINDS = {"pause": "pauses", "cut": "outages", "isolate": "outages", "partition": "outages"}

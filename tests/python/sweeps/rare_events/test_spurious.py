@@ -14,7 +14,7 @@ import pytest
 
 import electionlab as el
 from electionlab.sweeps import spurious_elections
-from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS
 from tests.python.model.python_protocols import LowestLeads, PythonRaft
 from tests.support import ROOT
 from tests.waiting import ctrl_c_raises

@@ -12,7 +12,8 @@ import matplotlib.pyplot as plt
 import pytest
 
 import electionlab as el
-from electionlab.sweeps import Estimate, Rate, Setting, Tradeoff, choice, plot_text
+from electionlab.sweeps import Estimate, Rate, Setting, Tradeoff, plot_text
+from electionlab.sweeps.timeout_choice import choice
 
 
 @pytest.fixture(autouse=True)

@@ -15,7 +15,7 @@ import pytest
 import electionlab as el
 from electionlab.sweeps import tradeoff
 from tests.python.model.python_protocols import LowestLeads
-from tests.python.sweeps.test_spurious import LOSSY, by_formula
+from tests.python.sweeps.rare_events.test_spurious import LOSSY, by_formula
 from tests.support import ROOT
 from tests.waiting import ctrl_c_after, ctrl_c_raises
 

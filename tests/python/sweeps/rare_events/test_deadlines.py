@@ -10,8 +10,9 @@ import pytest
 
 import electionlab as el
 from electionlab.cluster.cluster import make_config
-from electionlab.sweeps import intervals, silences
-from electionlab.sweeps.deadlines import MONTH_MS
+from electionlab.sweeps import intervals
+from electionlab.sweeps.rare_events import silences
+from electionlab.sweeps.rare_events.deadlines import MONTH_MS
 from tests.support import ROOT
 
 FAMILIES = {
