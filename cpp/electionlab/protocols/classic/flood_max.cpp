@@ -1,3 +1,5 @@
+// The rules of FloodMax, with the numbers that they have in docs/protocols/flood_max.md. The
+// messages, the state and the options are in flood_max.h.
 #include "electionlab/protocols/classic/flood_max.h"
 
 #include <algorithm>
@@ -10,6 +12,104 @@
 #include "electionlab/protocols/classic/id_ring.h"
 
 namespace electionlab {
+
+// Rules 1 to 3. In each round, a node sends the highest id that it knows to its neighbours. After
+// the last round, it follows that id. In the optimised variant, it sends only what is new.
+void FloodMax::next_round(State& s, const Context& ctx, bool learned, Effects& effects) {
+    ++s.memory.round;
+    if (s.memory.round > s.memory.rounds) {
+        s.memory.leader = s.memory.greatest;
+        effects.note(
+            "[decides_after_last_round] has finished all rounds and decides that node "
+            "{leader:node} leads",
+            s.memory.leader);
+        return;
+    }
+    if (learned || ctx.options.variant == FloodVariant::plain) {
+        effects.note("[starts_round] starts round {round} by sending id {id:node}", s.memory.round,
+                     s.memory.greatest);
+        for (const NodeId neighbour : s.memory.neighbours) {
+            effects.send(neighbour, Greatest{s.memory.round, s.memory.greatest});
+        }
+    }
+    if (ctx.options.variant == FloodVariant::optimised) {
+        effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round));
+    }
+}
+
+void FloodMax::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                          Effects& effects) {
+    const auto& m = std::get<Greatest>(message);
+    if (s.memory.leader != no_node) {
+        effects.note("[already_decided] has already decided, so it ignores id {id:node}", m.id);
+        return;
+    }
+    const bool ahead = m.round > s.memory.round;
+    effects.note(ahead ? Note("[hears_id_from_next_round] hears id {id:node} from node "
+                              "{sender:node}, which is a round ahead",
+                              m.id, from)
+                       : Note("[hears_id] hears id {id:node} from node {sender:node}", m.id, from));
+    Inbox& inbox = ahead ? s.memory.next : s.memory.now;
+    ++inbox.messages;
+    inbox.greatest = std::max(inbox.greatest, m.id);
+    if (ctx.options.variant == FloodVariant::plain) {
+        end_round(s, ctx, effects);
+    }
+}
+
+// In the optimised variant, the timer ends a round. In the plain variant, a round ends when every
+// neighbour's message has arrived.
+void FloodMax::end_round(State& s, const Context& ctx, Effects& effects) {
+    const bool counts = ctx.options.variant == FloodVariant::plain;
+    const auto all = static_cast<std::int64_t>(s.memory.neighbours.size());
+    if (counts && s.memory.now.messages < all) {
+        return;
+    }
+    const bool learned = s.memory.now.greatest > s.memory.greatest;
+    s.memory.greatest = std::max(s.memory.greatest, s.memory.now.greatest);
+    s.memory.now = std::exchange(s.memory.next, Inbox{});
+    next_round(s, ctx, learned, effects);
+    // All messages of the next round may have arrived already, so check whether that round can end
+    // too.
+    if (counts && s.memory.leader == no_node) {
+        end_round(s, ctx, effects);
+    }
+}
+
+// --- what the simulator and the model checker call -----------------------------------------------
+
+void FloodMax::on_start(State& s, const Context& ctx, Effects& effects) {
+    if (ctx.initial_leader != no_node) {
+        s.memory.leader = ctx.initial_leader;
+        return;
+    }
+    begin(s, ctx, effects);
+}
+
+// Lynch's description of FloodMax does not cover crashes. A restarted node has lost its state, so
+// it starts again from round 1.
+void FloodMax::on_restart(State& s, const Context& ctx, Effects& effects) {
+    effects.note("[restarts_without_state] has restarted with no state");
+    begin(s, ctx, effects);
+}
+
+void FloodMax::on_timer(State& s, const Context& ctx, Timer, Effects& effects) {
+    end_round(s, ctx, effects);
+}
+
+void FloodMax::begin(State& s, const Context& ctx, Effects& effects) {
+    s.memory.neighbours = IdList(ctx.options.neighbours(ctx.self, ctx.members));
+    s.memory.rounds = ctx.options.rounds(ctx.members);
+    s.memory.greatest = ctx.self;
+    next_round(s, ctx, true, effects);
+}
+
+View FloodMax::view(const State& s, const Context& ctx) {
+    return ring_view(ctx.self, s.memory.leader, s.memory.greatest == ctx.self);
+}
+
+// --- options and metadata ------------------------------------------------------------------------
+
 namespace {
 
 /// Returns the length of the shortest path from node `from` to each node, counted in edges. An
@@ -204,6 +304,8 @@ EL_SMALL Topology FloodMax::topology(const Options& options, NodeId members) {
     return {.order = options.order, .edges = std::move(edges)};
 }
 
+// --- properties ----------------------------------------------------------------------------------
+
 std::vector<Property<FloodMax>> FloodMax::properties() {
     return {{"greatest_id_wins", [](const AllNodes<FloodMax>& nodes) {
                  return nodes.every_member([&](NodeId node) {
@@ -211,97 +313,6 @@ std::vector<Property<FloodMax>> FloodMax::properties() {
                      return memory.round == 0 || memory.leader != node || node == nodes.members();
                  });
              }}};
-}
-
-View FloodMax::view(const State& s, const Context& ctx) {
-    return ring_view(ctx.self, s.memory.leader, s.memory.greatest == ctx.self);
-}
-
-void FloodMax::on_start(State& s, const Context& ctx, Effects& effects) {
-    if (ctx.initial_leader != no_node) {
-        s.memory.leader = ctx.initial_leader;
-        return;
-    }
-    begin(s, ctx, effects);
-}
-
-// Lynch's description of FloodMax does not cover crashes. A restarted node has lost its state, so
-// it starts again from round 1.
-void FloodMax::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("[restarts_without_state] has restarted with no state");
-    begin(s, ctx, effects);
-}
-
-void FloodMax::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                          Effects& effects) {
-    const auto& m = std::get<Greatest>(message);
-    if (s.memory.leader != no_node) {
-        effects.note("[already_decided] has already decided, so it ignores id {id:node}", m.id);
-        return;
-    }
-    const bool ahead = m.round > s.memory.round;
-    effects.note(ahead ? Note("[hears_id_from_next_round] hears id {id:node} from node "
-                              "{sender:node}, which is a round ahead",
-                              m.id, from)
-                       : Note("[hears_id] hears id {id:node} from node {sender:node}", m.id, from));
-    Inbox& inbox = ahead ? s.memory.next : s.memory.now;
-    ++inbox.messages;
-    inbox.greatest = std::max(inbox.greatest, m.id);
-    if (ctx.options.variant == FloodVariant::plain) {
-        end_round(s, ctx, effects);
-    }
-}
-
-void FloodMax::on_timer(State& s, const Context& ctx, Timer, Effects& effects) {
-    end_round(s, ctx, effects);
-}
-
-void FloodMax::begin(State& s, const Context& ctx, Effects& effects) {
-    s.memory.neighbours = IdList(ctx.options.neighbours(ctx.self, ctx.members));
-    s.memory.rounds = ctx.options.rounds(ctx.members);
-    s.memory.greatest = ctx.self;
-    next_round(s, ctx, true, effects);
-}
-
-void FloodMax::next_round(State& s, const Context& ctx, bool learned, Effects& effects) {
-    ++s.memory.round;
-    if (s.memory.round > s.memory.rounds) {
-        s.memory.leader = s.memory.greatest;
-        effects.note(
-            "[decides_after_last_round] has finished all rounds and decides that node "
-            "{leader:node} leads",
-            s.memory.leader);
-        return;
-    }
-    if (learned || ctx.options.variant == FloodVariant::plain) {
-        effects.note("[starts_round] starts round {round} by sending id {id:node}", s.memory.round,
-                     s.memory.greatest);
-        for (const NodeId neighbour : s.memory.neighbours) {
-            effects.send(neighbour, Greatest{s.memory.round, s.memory.greatest});
-        }
-    }
-    if (ctx.options.variant == FloodVariant::optimised) {
-        effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round));
-    }
-}
-
-// In the optimised variant, the timer ends a round. In the plain variant, a round ends when every
-// neighbour's message has arrived.
-void FloodMax::end_round(State& s, const Context& ctx, Effects& effects) {
-    const bool counts = ctx.options.variant == FloodVariant::plain;
-    const auto all = static_cast<std::int64_t>(s.memory.neighbours.size());
-    if (counts && s.memory.now.messages < all) {
-        return;
-    }
-    const bool learned = s.memory.now.greatest > s.memory.greatest;
-    s.memory.greatest = std::max(s.memory.greatest, s.memory.now.greatest);
-    s.memory.now = std::exchange(s.memory.next, Inbox{});
-    next_round(s, ctx, learned, effects);
-    // All messages of the next round may have arrived already, so check whether that round can end
-    // too.
-    if (counts && s.memory.leader == no_node) {
-        end_round(s, ctx, effects);
-    }
 }
 
 EL_PROTOCOL(flood_max, FloodMax)

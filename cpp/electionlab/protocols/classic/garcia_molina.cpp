@@ -1,109 +1,54 @@
+// The rules of Garcia-Molina's Bully, with the numbers that they have in
+// docs/protocols/garcia_molina.md. The messages, the state and the options are in garcia_molina.h.
 #include "electionlab/protocols/classic/garcia_molina.h"
 
 #include "electionlab/node/protocol_of.h"
 
 namespace electionlab {
 
-void GarciaMolinaOptions::validate(NodeId) const {
-    if (answer_timeout.ns <= 0) {
-        invalid("answer_timeout_ms", show(answer_timeout.to_ms()), "must be above 0");
-    }
-    if (check_interval.ns <= 0) {
-        invalid("check_interval_ms", show(check_interval.to_ms()), "must be above 0");
-    }
-    if (leader_timeout.ns <= 0) {
-        invalid("leader_timeout_ms", show(leader_timeout.to_ms()), "must be above 0");
-    }
+// Rules 1 and 2. An election is a series of loops of remote calls: ask the higher nodes, halt the
+// lower ones, announce the new coordinator, and hand out the task. `finish_loop` goes from each
+// loop to the next.
+void GarciaMolina::election(State& s, const Context& ctx, Effects& effects) {
+    start_loop(s, ctx, Loop::ask, effects);
 }
 
-About GarciaMolina::about() {
-    return {
-        .name = "garcia_molina",
-        .title = "Garcia-Molina's Bully, with states and reorganisation",
-        .source = "Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982, appendix I",
-        .assumptions = "bounded delay, crash faults only, no pauses, no partitions",
-        .cost = "8(n-1) when all start, 9n-16 when the highest crashes",
-        .weaknesses =
-            "takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a "
-            "fencing token",
-        .summary =
-            "Each node asks the higher ones whether they are alive. The highest one coordinates."};
-}
-
-EL_SMALL Facts GarciaMolina::facts(const Options& options, NodeId nodes) {
-    return {.usual_leader = UsualLeader::highest,
-            .heartbeat_interval = options.check_interval,
-            .time_scale = options.leader_timeout,
-            .election_time = capped_product(options.answer_timeout, 2 * nodes),
-            .detection_timer = "leader",
-            .timers_drift = true,
-            .reply_timeout = {options.answer_timeout, "answer_timeout_ms"}};
-}
-
-View GarciaMolina::view(const State& s, const Context& ctx) {
-    const Memory& m = s.memory;
-    if (m.status == Status::normal && m.coordinator == ctx.self) {
-        return {Role::leader, ctx.self, 0};
+void GarciaMolina::finish_loop(State& s, const Context& ctx, Effects& effects) {
+    switch (s.memory.loop) {
+        case Loop::ask:
+            effects.note(
+                "[halts_lower_nodes] is the highest live node, so it halts all lower nodes");
+            s.memory.status = Status::election;
+            s.memory.halted_by = ctx.self;
+            s.memory.up = {};
+            return start_loop(s, ctx, Loop::halt, effects);
+        // All lower nodes are halted, so this node is now elected (the paper's "election point").
+        case Loop::halt:
+            effects.note("[reorganises] is elected by {count} nodes and reorganises them",
+                         static_cast<std::int64_t>(s.memory.up.size()) + 1);
+            s.memory.coordinator = ctx.self;
+            s.memory.status = Status::reorganization;
+            s.memory.task = s.memory.up.with(ctx.self);
+            return start_loop(s, ctx, Loop::announce, effects);
+        case Loop::announce:
+            return start_loop(s, ctx, Loop::ready, effects);
+        case Loop::ready:
+            effects.note("[coordinates_task] coordinates the task");
+            s.memory.status = Status::normal;
+            break;
+        default:
+            break;
     }
-    const bool is_candidate = m.loop >= Loop::ask && m.loop <= Loop::ready;
-    return {is_candidate ? Role::candidate : Role::follower,
-            m.status == Status::normal ? m.coordinator : no_node, 0};
-}
-
-// If the run has an initial leader, every node starts as if that leader had just won an election
-// and sent its final Ready message.
-void GarciaMolina::on_start(State& s, const Context& ctx, Effects& effects) {
-    if (ctx.initial_leader == no_node) {
-        return recovery(s, ctx, effects);
-    }
-    for (NodeId node = 1; node <= ctx.members; ++node) {
-        s.memory.task = s.memory.task.with(node);
-        if (node != ctx.self && ctx.initial_leader == ctx.self) {
-            s.memory.up = s.memory.up.with(node);
-        }
-    }
-    s.memory.status = Status::normal;
-    s.memory.coordinator = s.memory.halted_by = ctx.initial_leader;
+    stop_loop(s, effects);
     set_idle_timer(s, ctx, effects);
 }
-
-void GarciaMolina::on_restart(State& s, const Context& ctx, Effects& effects) {
-    recovery(s, ctx, effects);
-}
-
-void GarciaMolina::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
-    switch (timer) {
-        case Timer::answer:
-            return on_call_timeout(s, ctx, effects);
-        case Timer::check:
-            return check(s, ctx, effects);
-        case Timer::leader:
-            return timeout(s, ctx, effects);
-    }
-}
-
-void GarciaMolina::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                              Effects& effects) {
-    std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
-}
-
-// --- procedures that other nodes call ---
 
 void GarciaMolina::on(State&, const Context&, NodeId from, const AreYouThere& m, Effects& effects) {
     effects.send(from, Answer{m.call, true});
 }
 
-void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const AreYouNormal& m,
-                      Effects& effects) {
-    effects.send(from, Answer{m.call, s.memory.status == Status::normal});
-    if (s.memory.status == Status::normal && s.memory.coordinator == from &&
-        s.memory.loop == Loop::none) {
-        set_idle_timer(s, ctx, effects);
-    }
-}
-
-// A node that receives Halt stops its current activity, which is either its normal work or its own
-// election.
+// Rule 3. A node that receives Halt stops its current activity, which is either its normal work or
+// its own election.
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Halt& m, Effects& effects) {
     effects.note("[is_halted] is halted by node {sender:node}", from);
     stop_loop(s, effects);
@@ -139,29 +84,22 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Ready& m,
     effects.send(from, Answer{m.call, true});
 }
 
-void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Answer& m,
-                      Effects& effects) {
-    if (s.memory.loop != Loop::none && s.memory.callee == from && s.memory.call == m.call) {
-        on_call_returned(s, ctx, m.yes, effects);
-    }
-}
-
-// --- procedures that a node runs itself ---
-
-void GarciaMolina::recovery(State& s, const Context& ctx, Effects& effects) {
-    effects.note("[recovers] recovers and starts an election");
-    s.memory.status = Status::election;
-    s.memory.halted_by = no_node;
-    election(s, ctx, effects);
-}
-
-// Implements the paper's procedure Check, in which the coordinator periodically asks every other
-// node whether it is in state Normal.
+// Rule 4. Implements the paper's procedure Check, in which the coordinator periodically asks every
+// other node whether it is in state Normal.
 void GarciaMolina::check(State& s, const Context& ctx, Effects& effects) {
     start_loop(s, ctx, Loop::check, effects);
 }
 
-// Implements the paper's procedure Timeout, which runs when a node has had no call from its
+void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const AreYouNormal& m,
+                      Effects& effects) {
+    effects.send(from, Answer{m.call, s.memory.status == Status::normal});
+    if (s.memory.status == Status::normal && s.memory.coordinator == from &&
+        s.memory.loop == Loop::none) {
+        set_idle_timer(s, ctx, effects);
+    }
+}
+
+// Rule 5. Implements the paper's procedure Timeout, which runs when a node has had no call from its
 // coordinator for too long.
 void GarciaMolina::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status == Status::election) {
@@ -183,11 +121,15 @@ void GarciaMolina::timeout(State& s, const Context& ctx, Effects& effects) {
     start_loop(s, ctx, Loop::probe, effects);
 }
 
-void GarciaMolina::election(State& s, const Context& ctx, Effects& effects) {
-    start_loop(s, ctx, Loop::ask, effects);
+// Rule 6. A node that restarts holds an election.
+void GarciaMolina::recovery(State& s, const Context& ctx, Effects& effects) {
+    effects.note("[recovers] recovers and starts an election");
+    s.memory.status = Status::election;
+    s.memory.halted_by = no_node;
+    election(s, ctx, effects);
 }
 
-// --- loops of remote calls ---
+// --- loops of remote calls -----------------------------------------------------------------------
 
 void GarciaMolina::start_loop(State& s, const Context& ctx, Loop loop, Effects& effects) {
     effects.cancel_timer(Timer::answer);
@@ -261,6 +203,13 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::answer, TimerSpec::fixed(ctx.options.answer_timeout));
 }
 
+void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Answer& m,
+                      Effects& effects) {
+    if (s.memory.loop != Loop::none && s.memory.callee == from && s.memory.call == m.call) {
+        on_call_returned(s, ctx, m.yes, effects);
+    }
+}
+
 void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effects& effects) {
     switch (s.memory.loop) {
         case Loop::ask:
@@ -316,36 +265,6 @@ void GarciaMolina::on_call_timeout(State& s, const Context& ctx, Effects& effect
     }
 }
 
-void GarciaMolina::finish_loop(State& s, const Context& ctx, Effects& effects) {
-    switch (s.memory.loop) {
-        case Loop::ask:
-            effects.note(
-                "[halts_lower_nodes] is the highest live node, so it halts all lower nodes");
-            s.memory.status = Status::election;
-            s.memory.halted_by = ctx.self;
-            s.memory.up = {};
-            return start_loop(s, ctx, Loop::halt, effects);
-        // All lower nodes are halted, so this node is now elected (the paper's "election point").
-        case Loop::halt:
-            effects.note("[reorganises] is elected by {count} nodes and reorganises them",
-                         static_cast<std::int64_t>(s.memory.up.size()) + 1);
-            s.memory.coordinator = ctx.self;
-            s.memory.status = Status::reorganization;
-            s.memory.task = s.memory.up.with(ctx.self);
-            return start_loop(s, ctx, Loop::announce, effects);
-        case Loop::announce:
-            return start_loop(s, ctx, Loop::ready, effects);
-        case Loop::ready:
-            effects.note("[coordinates_task] coordinates the task");
-            s.memory.status = Status::normal;
-            break;
-        default:
-            break;
-    }
-    stop_loop(s, effects);
-    set_idle_timer(s, ctx, effects);
-}
-
 void GarciaMolina::stop_loop(State& s, Effects& effects) {
     s.memory.loop = Loop::none;
     s.memory.callee = no_node;
@@ -361,6 +280,95 @@ void GarciaMolina::set_idle_timer(const State& s, const Context& ctx, Effects& e
         effects.set_timer(Timer::leader, TimerSpec::fixed(ctx.options.leader_timeout));
     }
 }
+
+// --- what the simulator and the model checker call -----------------------------------------------
+
+// If the run has an initial leader, every node starts as if that leader had just won an election
+// and sent its final Ready message.
+void GarciaMolina::on_start(State& s, const Context& ctx, Effects& effects) {
+    if (ctx.initial_leader == no_node) {
+        return recovery(s, ctx, effects);
+    }
+    for (NodeId node = 1; node <= ctx.members; ++node) {
+        s.memory.task = s.memory.task.with(node);
+        if (node != ctx.self && ctx.initial_leader == ctx.self) {
+            s.memory.up = s.memory.up.with(node);
+        }
+    }
+    s.memory.status = Status::normal;
+    s.memory.coordinator = s.memory.halted_by = ctx.initial_leader;
+    set_idle_timer(s, ctx, effects);
+}
+
+void GarciaMolina::on_restart(State& s, const Context& ctx, Effects& effects) {
+    recovery(s, ctx, effects);
+}
+
+void GarciaMolina::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+    switch (timer) {
+        case Timer::answer:
+            return on_call_timeout(s, ctx, effects);
+        case Timer::check:
+            return check(s, ctx, effects);
+        case Timer::leader:
+            return timeout(s, ctx, effects);
+    }
+}
+
+void GarciaMolina::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                              Effects& effects) {
+    std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
+}
+
+View GarciaMolina::view(const State& s, const Context& ctx) {
+    const Memory& m = s.memory;
+    if (m.status == Status::normal && m.coordinator == ctx.self) {
+        return {Role::leader, ctx.self, 0};
+    }
+    const bool is_candidate = m.loop >= Loop::ask && m.loop <= Loop::ready;
+    return {is_candidate ? Role::candidate : Role::follower,
+            m.status == Status::normal ? m.coordinator : no_node, 0};
+}
+
+// --- options and metadata ------------------------------------------------------------------------
+
+void GarciaMolinaOptions::validate(NodeId) const {
+    if (answer_timeout.ns <= 0) {
+        invalid("answer_timeout_ms", show(answer_timeout.to_ms()), "must be above 0");
+    }
+    if (check_interval.ns <= 0) {
+        invalid("check_interval_ms", show(check_interval.to_ms()), "must be above 0");
+    }
+    if (leader_timeout.ns <= 0) {
+        invalid("leader_timeout_ms", show(leader_timeout.to_ms()), "must be above 0");
+    }
+}
+
+About GarciaMolina::about() {
+    return {
+        .name = "garcia_molina",
+        .title = "Garcia-Molina's Bully, with states and reorganisation",
+        .source = "Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982, appendix I",
+        .assumptions = "bounded delay, crash faults only, no pauses, no partitions",
+        .cost = "8(n-1) when all start, 9n-16 when the highest crashes",
+        .weaknesses =
+            "takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a "
+            "fencing token",
+        .summary =
+            "Each node asks the higher ones whether they are alive. The highest one coordinates."};
+}
+
+EL_SMALL Facts GarciaMolina::facts(const Options& options, NodeId nodes) {
+    return {.usual_leader = UsualLeader::highest,
+            .heartbeat_interval = options.check_interval,
+            .time_scale = options.leader_timeout,
+            .election_time = capped_product(options.answer_timeout, 2 * nodes),
+            .detection_timer = "leader",
+            .timers_drift = true,
+            .reply_timeout = {options.answer_timeout, "answer_timeout_ms"}};
+}
+
+// --- properties ----------------------------------------------------------------------------------
 
 // Returns whether all members whose status is at least `status` agree. The order of the statuses is
 // down < election < reorganization < normal. The function `same` compares two members.

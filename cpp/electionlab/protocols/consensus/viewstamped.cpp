@@ -1,3 +1,5 @@
+// The rules of Viewstamped Replication, with the numbers that they have in
+// docs/protocols/viewstamped.md. The messages, the state and the options are in viewstamped.h.
 #include "electionlab/protocols/consensus/viewstamped.h"
 
 #include <algorithm>
@@ -7,104 +9,7 @@
 
 namespace electionlab {
 
-void ViewstampedOptions::validate(NodeId) const {
-    if (heartbeat_interval.ns <= 0) {
-        invalid("heartbeat_interval_ms", show(heartbeat_interval.to_ms()), "must be above 0");
-    }
-    if (leader_timeout.ns <= 0) {
-        invalid("leader_timeout_ms", show(leader_timeout.to_ms()), "must be above 0");
-    }
-    if (view_change_timeout.ns <= 0) {
-        invalid("view_change_timeout_ms", show(view_change_timeout.to_ms()), "must be above 0");
-    }
-    if (retry_interval.ns <= 0) {
-        invalid("retry_interval_ms", show(retry_interval.to_ms()), "must be above 0");
-    }
-}
-
-About Viewstamped::about() {
-    return {.name = "viewstamped",
-            .title = "Viewstamped Replication's view change",
-            .source =
-                "Oki and Liskov, PODC 1988; Liskov and Cowling, MIT-CSAIL-TR-2012-021, 2012, "
-                "sections 4 and 5.2",
-            .assumptions = "crash faults, never more than a minority down or recovering",
-            .cost = "(n-1)(n+2) messages per view change",
-            .weaknesses =
-                "loses a timeout if the next primary is down; without durable views, a slow "
-                "view-change message may undo committed operations",
-            .epochs = true,
-            .majority = true,
-            .max_nodes = Viewstamped::Nodes::capacity,
-            .epoch_word = "view",
-            .workload = true,
-            .summary = "The nodes take turns as leader. Each turn is a numbered view."};
-}
-
-EL_SMALL Facts Viewstamped::facts(const Options& options, NodeId) {
-    return {.usual_leader = UsualLeader::any,
-            .heartbeat_interval = options.heartbeat_interval,
-            .streams_heartbeats = true,
-            .time_scale = options.leader_timeout,
-            .election_time = options.view_change_timeout + options.retry_interval,
-            .detection_timer = "leader",
-            .reply_timeout = {options.view_change_timeout, "view_change_timeout_ms"},
-            .deadlines = {.heartbeat = options.leader_timeout}};
-}
-
-// The nodes start in view 1 and need no messages, because they all know that node 1 is the primary
-// of view 1. If the run has an initial leader, they instead start in the first view that has this
-// leader as its primary.
-void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
-    set_view(s, ctx, ctx.initial_leader != no_node ? ctx.initial_leader : 1, effects);
-    enter_normal_status(s, ctx, effects);
-}
-
-// Recovery, step 1 ("Viewstamped Replication Revisited", section 4.3). A restarted node has lost
-// its state, so it asks the other nodes for the current state. The request carries a new nonce, so
-// that the node can recognise and ignore responses to an earlier recovery.
-void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
-    s.memory.status = Status::recovering;
-    ++s.disk.nonce;
-    effects.persist();
-    effects.note("[starts_recovery] has lost its memory, so it starts recovery with nonce {nonce}",
-                 s.disk.nonce);
-    effects.broadcast(Recovery{s.disk.nonce, s.disk.view});
-    effects.set_timer(Timer::recovery, TimerSpec::fixed(ctx.options.retry_interval));
-}
-
-void Viewstamped::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
-    switch (timer) {
-        case Timer::leader:
-            effects.note("[primary_times_out] has not heard from the primary of view {view}",
-                         s.memory.view);
-            return begin_view_change(s, ctx, s.memory.view + 1, effects);
-        case Timer::view_change:
-            effects.note("[gives_up_view] gives up on view {view}", s.memory.view);
-            return begin_view_change(s, ctx, s.memory.view + 1, effects);
-        case Timer::heartbeat:
-            return send_heartbeat(s, ctx, effects);
-        case Timer::recovery:
-            effects.broadcast(Recovery{s.disk.nonce, s.disk.view});
-            effects.set_timer(Timer::recovery, TimerSpec::fixed(ctx.options.retry_interval));
-            return;
-    }
-}
-
-// A recovering node ignores every message except RecoveryResponse ("Viewstamped Replication
-// Revisited", section 4.3).
-void Viewstamped::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                             Effects& effects) {
-    if (s.memory.status == Status::recovering) {
-        if (const auto* answer = std::get_if<RecoveryResponse>(&message)) {
-            on(s, ctx, from, *answer, effects);
-        }
-        return;
-    }
-    std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
-}
-
-// --- normal operation (section 4.1) --------------------------------------------------------------
+// --- rule 1: normal operation (section 4.1) ------------------------------------------------------
 
 void Viewstamped::on_command(State& s, const Context& ctx, const Command& command,
                              Effects& effects) {
@@ -215,7 +120,25 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Commit& c,
     }
 }
 
-// --- the view change (section 4.2) ---------------------------------------------------------------
+// --- rules 2 to 4: the view change (section 4.2) -------------------------------------------------
+
+void Viewstamped::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+    switch (timer) {
+        case Timer::leader:
+            effects.note("[primary_times_out] has not heard from the primary of view {view}",
+                         s.memory.view);
+            return begin_view_change(s, ctx, s.memory.view + 1, effects);
+        case Timer::view_change:
+            effects.note("[gives_up_view] gives up on view {view}", s.memory.view);
+            return begin_view_change(s, ctx, s.memory.view + 1, effects);
+        case Timer::heartbeat:
+            return send_heartbeat(s, ctx, effects);
+        case Timer::recovery:
+            effects.broadcast(Recovery{s.disk.nonce, s.disk.view});
+            effects.set_timer(Timer::recovery, TimerSpec::fixed(ctx.options.retry_interval));
+            return;
+    }
+}
 
 // View change, step 1. The node moves to the new view and sends StartViewChange to all other nodes.
 void Viewstamped::begin_view_change(State& s, const Context& ctx, Epoch view, Effects& effects) {
@@ -353,7 +276,20 @@ void Viewstamped::enter_normal_status(State& s, const Context& ctx, Effects& eff
     }
 }
 
-// --- recovery (section 4.3) ----------------------------------------------------------------------
+// --- rule 5: recovery (section 4.3) --------------------------------------------------------------
+
+// Recovery, step 1 ("Viewstamped Replication Revisited", section 4.3). A restarted node has lost
+// its state, so it asks the other nodes for the current state. The request carries a new nonce, so
+// that the node can recognise and ignore responses to an earlier recovery.
+void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
+    s.memory.status = Status::recovering;
+    ++s.disk.nonce;
+    effects.persist();
+    effects.note("[starts_recovery] has lost its memory, so it starts recovery with nonce {nonce}",
+                 s.disk.nonce);
+    effects.broadcast(Recovery{s.disk.nonce, s.disk.view});
+    effects.set_timer(Timer::recovery, TimerSpec::fixed(ctx.options.retry_interval));
+}
 
 // Recovery, step 2. A node answers a Recovery message only if its own status is normal. If the
 // message carries a later view than the node's own, the node starts a change to that view instead.
@@ -400,7 +336,7 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryRe
     }
 }
 
-// --- state transfer (section 5.2) ----------------------------------------------------------------
+// --- rule 6: state transfer (section 5.2) --------------------------------------------------------
 
 void Viewstamped::on(State& s, const Context&, NodeId from, const GetState& m, Effects& effects) {
     if (s.memory.status == Status::normal && m.view == s.memory.view) {
@@ -418,7 +354,28 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId, const NewState& m, Ef
     }
 }
 
-// --- view, invariants and properties -------------------------------------------------------------
+// --- what the simulator and the model checker call -----------------------------------------------
+
+// The nodes start in view 1 and need no messages, because they all know that node 1 is the primary
+// of view 1. If the run has an initial leader, they instead start in the first view that has this
+// leader as its primary.
+void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
+    set_view(s, ctx, ctx.initial_leader != no_node ? ctx.initial_leader : 1, effects);
+    enter_normal_status(s, ctx, effects);
+}
+
+// A recovering node ignores every message except RecoveryResponse ("Viewstamped Replication
+// Revisited", section 4.3).
+void Viewstamped::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                             Effects& effects) {
+    if (s.memory.status == Status::recovering) {
+        if (const auto* answer = std::get_if<RecoveryResponse>(&message)) {
+            on(s, ctx, from, *answer, effects);
+        }
+        return;
+    }
+    std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
+}
 
 View Viewstamped::view(const State& s, const Context& ctx) {
     const Memory& m = s.memory;
@@ -431,6 +388,55 @@ View Viewstamped::view(const State& s, const Context& ctx) {
     const NodeId primary = primary_of(m.view, ctx.members);
     return {primary == ctx.self ? Role::leader : Role::follower, primary, m.view};
 }
+
+// --- options and metadata ------------------------------------------------------------------------
+
+void ViewstampedOptions::validate(NodeId) const {
+    if (heartbeat_interval.ns <= 0) {
+        invalid("heartbeat_interval_ms", show(heartbeat_interval.to_ms()), "must be above 0");
+    }
+    if (leader_timeout.ns <= 0) {
+        invalid("leader_timeout_ms", show(leader_timeout.to_ms()), "must be above 0");
+    }
+    if (view_change_timeout.ns <= 0) {
+        invalid("view_change_timeout_ms", show(view_change_timeout.to_ms()), "must be above 0");
+    }
+    if (retry_interval.ns <= 0) {
+        invalid("retry_interval_ms", show(retry_interval.to_ms()), "must be above 0");
+    }
+}
+
+About Viewstamped::about() {
+    return {.name = "viewstamped",
+            .title = "Viewstamped Replication's view change",
+            .source =
+                "Oki and Liskov, PODC 1988; Liskov and Cowling, MIT-CSAIL-TR-2012-021, 2012, "
+                "sections 4 and 5.2",
+            .assumptions = "crash faults, never more than a minority down or recovering",
+            .cost = "(n-1)(n+2) messages per view change",
+            .weaknesses =
+                "loses a timeout if the next primary is down; without durable views, a slow "
+                "view-change message may undo committed operations",
+            .epochs = true,
+            .majority = true,
+            .max_nodes = Viewstamped::Nodes::capacity,
+            .epoch_word = "view",
+            .workload = true,
+            .summary = "The nodes take turns as leader. Each turn is a numbered view."};
+}
+
+EL_SMALL Facts Viewstamped::facts(const Options& options, NodeId) {
+    return {.usual_leader = UsualLeader::any,
+            .heartbeat_interval = options.heartbeat_interval,
+            .streams_heartbeats = true,
+            .time_scale = options.leader_timeout,
+            .election_time = options.view_change_timeout + options.retry_interval,
+            .detection_timer = "leader",
+            .reply_timeout = {options.view_change_timeout, "view_change_timeout_ms"},
+            .deadlines = {.heartbeat = options.leader_timeout}};
+}
+
+// --- invariants and properties -------------------------------------------------------------------
 
 constexpr std::array<Invariant<Viewstamped>, 3> Viewstamped::invariants() {
     using Node = Observable<Viewstamped>;
