@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 
 #include "electionlab/catalog/catalog.h"
-#include "electionlab/protocols/classic/id_ring.h"
+#include "electionlab/protocols/ring/id_ring.h"
 
 namespace {
 

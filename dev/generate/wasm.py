@@ -29,8 +29,8 @@ UNITS = (
     ("core/*", "node/*", "sim/*", "debugger/*", "catalog/catalog", "catalog/entry",
      "../bindings/wasm/*"),
     ("detectors/*", "services/*", "sweep/trial*"),
-    ("protocols/leases/zk_lock",),
-    ("protocols/leases/zk_recipe",),
+    ("protocols/zookeeper/zk_lock",),
+    ("protocols/zookeeper/zk_recipe",),
 )  # fmt: skip
 COMPILE = (
     "-std=c++20",

@@ -115,7 +115,7 @@ def test_a_link_to_a_source_file_shows_it(site: Path, browser: Any) -> None:
         page = watched.page
         page.goto((site / "docs/protocols/bully.html").as_uri())
         page.click("article a:has-text('bully.h')")
-        expect(page.locator("article h1")).to_have_text("cpp/electionlab/protocols/classic/bully.h")
+        expect(page.locator("article h1")).to_have_text("cpp/electionlab/protocols/bully/bully.h")
         expect_text(page, "article pre", "on_message")
 
 

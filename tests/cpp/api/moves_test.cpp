@@ -8,7 +8,7 @@
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/catalog/scenario.h"
 #include "electionlab/electionlab.h"
-#include "electionlab/protocols/classic/bully.h"
+#include "electionlab/protocols/bully/bully.h"
 
 #include "catch_shim.h"
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "electionlab/core/random.h"
-#include "electionlab/protocols/classic/bully.h"
-#include "electionlab/protocols/classic/ring.h"
+#include "electionlab/protocols/bully/bully.h"
 #include "electionlab/protocols/raft/election.h"
+#include "electionlab/protocols/ring/ring.h"
 
 #include "catch_shim.h"
 #include "story.h"

@@ -3,9 +3,9 @@
 #include <cmath>
 
 #include "electionlab/detectors/detector.h"
-#include "electionlab/protocols/classic/bully.h"
-#include "electionlab/protocols/classic/ring.h"
+#include "electionlab/protocols/bully/bully.h"
 #include "electionlab/protocols/raft/election.h"
+#include "electionlab/protocols/ring/ring.h"
 
 #include "catch_shim.h"
 

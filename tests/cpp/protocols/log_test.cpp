@@ -1,9 +1,9 @@
 #include <array>
 #include <vector>
 
-#include "electionlab/protocols/consensus/zab.h"
 #include "electionlab/protocols/raft/raft_log.h"
-#include "electionlab/protocols/replication/log_invariants.h"
+#include "electionlab/protocols/shared/log_invariants.h"
+#include "electionlab/protocols/zookeeper/zab.h"
 
 #include "catch_shim.h"
 

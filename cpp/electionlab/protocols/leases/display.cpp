@@ -1,4 +1,4 @@
-// What pictures show of the elections that rest on a service (see node/display.h).
+// What pictures show of the elections that rest on a lease (see node/display.h).
 #include "electionlab/services/display.h"
 
 #include <map>
@@ -83,22 +83,6 @@ void etcd_values(ShownNode& node) {
     node.add_queue("keys", items);
 }
 
-void zookeeper_values(ShownNode& node) {
-    if (!node.is_member()) {
-        return add_znodes(node);
-    }
-    if (const ShownField own = node.state["memory.own"]) {
-        node.add("znode", znode_text(own.text()));
-    }
-    std::string watched;
-    for (const ShownField& watch : node.state["memory.client.watches"].items()) {
-        watched.append(watched.empty() ? "" : " ").append(znode_text(watch["path"].text()));
-    }
-    if (!watched.empty()) {
-        node.add("watches", watched);
-    }
-}
-
 }  // namespace
 
 const Display& lease_display() {
@@ -126,21 +110,6 @@ const Display& kubernetes_lease_display() {
 
 const Display& etcd_recipe_display() {
     static const Display display{.labels = key_value_labels(), .compute = etcd_values};
-    return display;
-}
-
-const Display& zk_recipe_display() {
-    static const Display display{.labels = coordination_labels(), .compute = zookeeper_values};
-    return display;
-}
-
-const Display& zk_lock_display() {
-    static const Display display = [] {
-        Display all = zk_recipe_display();
-        all.labels.push_back({"Fence", Sign::ask, "step down"});
-        all.labels.push_back({"Fenced", Sign::yes, "done"});
-        return all;
-    }();
     return display;
 }
 

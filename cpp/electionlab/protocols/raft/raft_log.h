@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "electionlab/protocols/raft/raft_log_options.h"
-#include "electionlab/protocols/replication/log_invariants.h"
+#include "electionlab/protocols/shared/log_invariants.h"
 
 namespace electionlab {
 
