@@ -21,6 +21,7 @@ OVERVIEWS = (
     "paxos_family",
     "rings",
     "services",
+    "zookeeper",
 )
 PAGES = sorted(
     page for page in (ROOT / "docs" / "protocols").glob("*.md") if page.stem not in OVERVIEWS
