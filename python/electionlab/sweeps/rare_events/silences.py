@@ -194,55 +194,99 @@ def terms_of(idle: IdleCluster, leaders: int) -> Terms:
     return Terms(grow, can_count, keep, unlike, bool(unlike) or leaders > 1)
 
 
+class _Count(NamedTuple):
+    """What counting the elections of plain runs has shown.
+
+    Attributes:
+        rate: The monthly rate.
+        elections: The number of elections that it is based on.
+        settled: Whether the runs were long enough to stand for a month.
+        is_final: Whether ``rate`` is the answer, so that no other method is needed.
+    """
+
+    rate: Estimate
+    elections: int
+    settled: bool
+    is_final: bool = False
+
+
 def network_rate(samplers: Sequence[Sampler], effort: Effort) -> Estimate:
     """Counts the elections, and samples or bounds them if they are too rare for that."""
     idle = samplers[0].idle
-    _, can_count, keeps, unlike, may_differ = terms = terms_of(idle, len(samplers))
+    terms = terms_of(idle, len(samplers))
     bound = deadline_bound(idle, samplers)
     is_safe = bound <= max(effort.negligible, (effort.limit or 0) / 1000)
 
-    counted, elections, settled = Estimate(0.0, 0.0, math.inf, 0, 0), 0, False
-    for events in counting_plan(effort, samplers[0]) if can_count else ():
-        counted, elections, longest_share = count_elections(samplers, events)
-        settled = terms.are_sampled(longest_share)
-        precise = counted.relative_half_width <= 2 * effort.relative_error
-        if (least := least_per_run(counted, elections)) > (effort.limit or math.inf):
-            if settled:
-                return dataclasses.replace(counted, low=max(counted.low, least))
-            return upper_bound(counted.trials, least, counted.high, unlike or "leaders differ")
-        if elections >= ENOUGH_ELECTIONS and settled:
-            if (precise and not may_differ) or effort.decides(counted.low, counted.high):
-                return counted
-        elif (is_safe and not elections) or effort.decides(0, counted.high):
-            break
+    counted, elections, settled, is_final = _count_as_needed(samplers, terms, effort, is_safe)
+    if is_final:
+        return counted
     if bound < counted.low:
         bound = math.inf  # The cluster never becomes idle, so its deadlines say nothing.
     elif is_safe:
         return Estimate(bound, 0.0, bound, counted.trials, 0, at_most=bound > 0)
 
     is_counted = elections >= ENOUGH_ELECTIONS
-    if is_counted and settled and may_differ:
+    if is_counted and settled and terms.may_differ:
         return counted
-    if is_counted and keeps:
-        rate = upper_bound(counted.trials, 0.0, counted.high, unlike)
+    if is_counted and terms.keep_timeouts:
+        rate = upper_bound(counted.trials, 0.0, counted.high, terms.unlike)
     else:
-        rate = _sample_rate(samplers, unlike, effort, bound)
-        if keeps:
+        rate = _sample_rate(samplers, terms.unlike, effort, bound)
+        if terms.keep_timeouts:
             rate = dataclasses.replace(rate, low=0.0)
         rate = _with_missed_causes(samplers, rate, counted, effort.negligible)
         if is_counted and settled and rate.warning:
             return counted
     if not rate.warning:
         return rate
-    high = min(rate.high, counted.high, math.inf if _blocking_delay(samplers[0]) else bound)
+    rate = _narrowed(samplers[0], terms, rate, counted, bound)
+    return _with_remedy(samplers[0], terms, rate, effort)
+
+
+def _count_as_needed(
+    samplers: Sequence[Sampler], terms: Terms, effort: Effort, is_safe: bool
+) -> _Count:
+    """Counts in ever longer runs, until the rate is known well enough or the effort is used up.
+
+    ``is_safe`` says whether the deadlines already show that the rate is too low to matter.
+    """
+    counted, elections, settled = Estimate(0.0, 0.0, math.inf, 0, 0), 0, False
+    for events in counting_plan(effort, samplers[0]) if terms.can_count else ():
+        counted, elections, longest_share = count_elections(samplers, events)
+        settled = terms.are_sampled(longest_share)
+        precise = counted.relative_half_width <= 2 * effort.relative_error
+        if (least := least_per_run(counted, elections)) > (effort.limit or math.inf):
+            if settled:
+                rate = dataclasses.replace(counted, low=max(counted.low, least))
+            else:
+                reason = terms.unlike or "leaders differ"
+                rate = upper_bound(counted.trials, least, counted.high, reason)
+            return _Count(rate, elections, settled, is_final=True)
+        if elections >= ENOUGH_ELECTIONS and settled:
+            if (precise and not terms.may_differ) or effort.decides(counted.low, counted.high):
+                return _Count(counted, elections, settled, is_final=True)
+        elif (is_safe and not elections) or effort.decides(0, counted.high):
+            break
+    return _Count(counted, elections, settled)
+
+
+def _narrowed(
+    sampler: Sampler, terms: Terms, rate: Estimate, counted: Estimate, bound: float
+) -> Estimate:
+    """Narrows the interval of a doubtful rate with the count and the deadlines' ``bound``."""
+    high = min(rate.high, counted.high, math.inf if _blocking_delay(sampler) else bound)
     at_most = rate.at_most and high < math.inf
     value = high if at_most else min(max(rate.value, counted.value), high)
+    low = min(rate.low if terms.may_differ else max(rate.low, counted.low), value)
+    return Estimate(value, low, high, rate.trials, 0, warning=rate.warning, at_most=at_most)
+
+
+def _with_remedy(sampler: Sampler, terms: Terms, rate: Estimate, effort: Effort) -> Estimate:
+    """Adds to a rate's warning whether more counting would help, and what it would cost."""
     remedy = "Counting cannot help, because with drawn_once each run has a rate of its own."
-    if can_count:
-        remedy = _cost_of_counting(samplers[0], high, effort, at_most=at_most)
-    warning = f"{rate.warning} {remedy}".rstrip()
-    low = min(rate.low if may_differ else max(rate.low, counted.low), value)
-    return Estimate(value, low, high, rate.trials, 0, warning=warning, at_most=at_most)
+    if terms.can_count:
+        remedy = _cost_of_counting(sampler, rate.high, effort, at_most=rate.at_most)
+    return dataclasses.replace(rate, warning=f"{rate.warning} {remedy}".rstrip())
 
 
 def counting_plan(effort: Effort, sampler: Sampler) -> list[float]:
