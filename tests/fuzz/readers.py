@@ -31,7 +31,8 @@ from electionlab._util import untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.sweeps import journal
-from electionlab.sweeps.result import _METADATA_KEY, Sweep
+from electionlab.sweeps.parquet_file import _METADATA_KEY
+from electionlab.sweeps.result import Sweep
 
 ROOT = Path(__file__).resolve().parents[2]
 FOUND = Path(__file__).with_name("found")

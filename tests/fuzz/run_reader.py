@@ -12,7 +12,15 @@ from pathlib import Path
 import atheris
 
 #: The modules that read untrusted files. Instrumenting the others would only cost time.
-WATCHED = ("classroom", "cluster", "sweeps.journal", "sweeps.result", "cli.sweep")
+WATCHED = (
+    "classroom",
+    "cluster",
+    "sweeps.journal",
+    "sweeps.parquet_file",
+    "sweeps.result",
+    "sweeps.tables",
+    "cli.sweep",
+)
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "python"
 MODULES = [".".join(p.relative_to(PACKAGE).with_suffix("").parts) for p in PACKAGE.rglob("*.py")]

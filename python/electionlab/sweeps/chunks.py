@@ -52,6 +52,15 @@ MAX_TRIALS = 1_000_000
 LAST_S = 0.06
 
 
+def concatenate_read_only(parts: Sequence[npt.NDArray[Any]], kind: Any = None) -> npt.NDArray[Any]:
+    """Concatenates arrays into a read-only array. A single read-only array is not copied."""
+    if len(parts) == 1 and not parts[0].flags.writeable:
+        return parts[0]
+    joined = np.concatenate(parts) if parts else np.empty(0, dtype=kind or np.float64)
+    joined.flags.writeable = False
+    return joined
+
+
 def run_custom_trial(work: Work, given: Cluster | int) -> dict[str, Any]:
     """Calls the user's function with a trial's cluster or seed, and returns the metrics."""
     assert work.function is not None

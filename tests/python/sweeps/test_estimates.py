@@ -314,7 +314,7 @@ def test_an_estimate_needs_a_few_megabytes_whatever_the_sample(size: float, stat
 def test_a_file_written_in_parts_does_not_depend_on_the_batches(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("electionlab.sweeps.result._ROW_GROUP", 70)
+    monkeypatch.setattr("electionlab.sweeps.parquet_file._ROW_GROUP", 70)
     cut().to_parquet(tmp_path / "a")
     loaded = Sweep.read_parquet(tmp_path / "a")
     loaded.to_parquet(tmp_path / "b")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.text import aligned, compact, counted, listed, wrapped
 from electionlab.model.network import overtakes_late_messages, transports
-from electionlab.sweeps import plot_text
+from electionlab.sweeps import plot_text, tables
 from electionlab.sweeps.estimates import Estimate, Statistic, difference
 from electionlab.sweeps.rare_events.deadlines import NEGLIGIBLE
 from electionlab.sweeps.timeout_choice import remedies
@@ -313,7 +313,7 @@ class Tradeoff:
     def _rows(self) -> list[tuple[str, ...]]:
         """Returns the table's cells, with the heading first."""
         columns = [[name, *cells] for name, cells in plot_text.value_columns(self.sweep).items()]
-        columns += self.sweep._unswept_columns()
+        columns += tables.unswept_columns(self.sweep)
         failover = plot_text.with_unit(*self._quantity())
         columns.append([failover, *(cell(s.failover_ms, _milliseconds) for s in self.settings)])
         columns.append(["spurious a month", *map(self._rate_text, self.settings)])
@@ -423,7 +423,7 @@ class Tradeoff:
         """
         import pandas as pd
 
-        records, unswept = [], self.sweep._unswept_values()
+        records, unswept = [], tables.unswept_values(self.sweep)
         for k, (one, said) in enumerate(zip(self.settings, self._verdicts(), strict=True)):
             record = one.values | {n: own[k] for n, own in unswept.items() if n not in one.values}
             for name, unit, found in (
