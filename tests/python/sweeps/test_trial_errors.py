@@ -56,3 +56,39 @@ def test_the_named_trial_is_the_first_that_fails(protocol: Any, experiment: Any)
     run(7000, trial - 7000)
     with pytest.raises(KeyError, match="planted"):
         run(trial, 1)
+
+
+def measures_more_with_five(cluster: el.Cluster) -> dict[str, int]:
+    return {"x": 1, "y": 2} if len(cluster.nodes) == 5 else {"x": 1}
+
+
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(
+    ("name", "values", "message"),
+    [
+        ("nodes", [3, 5], "at nodes=5 measures y, but one at nodes=3 does not"),
+        ("experiment", [el.experiments.leader_crash(), el.experiments.watch()], "watch"),
+        (
+            "experiment",
+            [el.experiments.leader_crash(), el.experiments.custom(measures_more_with_five)],
+            "measures_more_with_five",
+        ),
+    ],
+)
+def test_points_with_different_metrics_are_refused(
+    name: str, values: list[Any], message: str, order: int
+) -> None:
+    experiment = el.experiments.custom(measures_more_with_five) if name == "nodes" else None
+    with pytest.raises(ValueError, match=f"{message}.*same metrics"):
+        el.sweep(el.Bully(3), {name: values[::order]}, experiment=experiment, trials=3)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_chosen_metrics_keep_the_lower_bounds_that_only_one_point_needs(order: int) -> None:
+    pause = el.experiments.pause(lasting_ms=1000, until="horizon", horizon_ms=180)
+    over = {"experiment": [el.experiments.leader_crash(), pause][::order]}
+    every = el.sweep(el.Raft(3), over, trials=50, seed=1)
+    chosen = el.sweep(el.Raft(3), over, trials=50, seed=1, metrics=["agreed_ms"])
+    assert chosen.to_frame(per="trial")["lower_bounds"].any()
+    with pytest.warns(el.types.UsageWarning, match="censored|lower bound"):
+        assert chosen.estimates("agreed_ms").equals(every.estimates("agreed_ms"))
