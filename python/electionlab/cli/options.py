@@ -58,15 +58,6 @@ NodeOptions = Annotated[
         help="Set a protocol option for all nodes or for one; see `electionlab list NAME`.",
     ),
 ]
-ProtocolOptions = Annotated[
-    list[str] | None,
-    typer.Option(
-        "--option",
-        "-o",
-        metavar="NAME=VALUE",
-        help="Set a protocol option; see `electionlab list NAME`.",
-    ),
-]
 Seed = Annotated[int, typer.Option(help="Random seed. The same seed gives the same result.")]
 Threads = Annotated[int, typer.Option(help="Number of threads; 0 uses all cores.")]
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document instead of text.")]

@@ -27,11 +27,6 @@ class Mistake:
     exhibits: tuple[str, ...] = ()
     pages: tuple[str, ...] = ()
 
-    @property
-    def words_only(self) -> bool:
-        """Whether no exhibit or page demonstrates the mistake."""
-        return not self.exhibits and not self.pages
-
 
 # Each entry has a mistaken claim, its correction after "=>", and the source after "--". Square
 # brackets list the museum exhibits and documentation pages that demonstrate the mistake.

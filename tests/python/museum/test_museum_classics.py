@@ -129,9 +129,9 @@ def test_partition_handling_decides_whether_the_minority_keeps_its_leader(handli
 # --- the mistakes of textbooks --------------------------------------------------------------------
 
 
-def test_every_textbook_mistake_has_an_exhibit_or_page_or_is_marked_words_only() -> None:
+def test_all_textbook_mistakes_but_two_have_an_exhibit_or_a_page() -> None:
     assert list(museum.TEXTBOOK) == list(range(1, 24))
-    assert [n for n, mistake in museum.TEXTBOOK.items() if mistake.words_only] == [14, 21]
+    assert [n for n, m in museum.TEXTBOOK.items() if not (m.exhibits or m.pages)] == [14, 21]
     for number, mistake in museum.TEXTBOOK.items():
         assert set(mistake.exhibits) <= set(museum.names()), number
         assert all((ROOT / "docs" / page).is_file() for page in mistake.pages), number

@@ -49,6 +49,12 @@ FEW: dict[str, Any] = {"runs": 1, "trials": 3, "hours": 1, "threads": 1}
 REQUIREMENTS = ["uniqueness", "liveness", "fault tolerance", "performance", "stability"]
 
 
+def order_of(comparison: Comparison, protocol: str, metric: str) -> str:
+    """Returns how a metric grows with the cluster size."""
+    found = [m for m in comparison.measurements if (m.protocol, m.metric) == (protocol, metric)]
+    return fitted_order([m.nodes for m in found], [m.value for m in found]).order
+
+
 def subject_of(given: Any) -> Subject:
     return read_subjects(given, None, None)[0]
 
@@ -231,8 +237,8 @@ def test_chang_roberts_matches_its_average_and_worst_case(rings: Comparison) -> 
         assert usual.value == pytest.approx(mean, rel=0.12), n
         worst = rings.measurement("chang_roberts", "worst_order_messages", nodes=n)
         assert worst.value == n * (n + 1) / 2 + n
-    assert rings.other_orders["chang_roberts"].order == "n^2"
-    assert rings.other_orders["franklin"].order == "n log n"
+    assert order_of(rings, "chang_roberts", "worst_order_messages") == "n^2"
+    assert order_of(rings, "franklin", "worst_order_messages") == "n log n"
 
 
 @pytest.mark.parametrize("n", [3, 5, 8, 13])
@@ -249,7 +255,7 @@ def test_paxos_with_one_proposer_has_its_closed_form() -> None:
     paxos = compare(["paxos"], runs=10, trials=10, hours=1)
     for n in SIZES:  # 4 (n-1), and n-1 to tell all
         assert paxos.measurement("paxos", "one_proposer_messages", nodes=n).value == 5 * (n - 1)
-    assert paxos.other_orders["paxos"].order == "n"
+    assert order_of(paxos, "paxos", "one_proposer_messages") == "n"
     assert paxos.orders["paxos"].order in ("n^2", "n^3")
 
 

@@ -127,16 +127,6 @@ class Comparison:
         """For each protocol, how the messages per election grow with the cluster size."""
         return self._of_each(lambda benchmark: benchmark.growth)
 
-    @functools.cached_property
-    def other_orders(self) -> dict[str, Growth]:
-        """How the messages grow in the special case of each protocol that has one.
-
-        For a ring, that case is the worst order of ids that was tried. For Paxos, it is a single
-        proposer.
-        """
-        found = self._of_each(lambda benchmark: benchmark.other_growth)
-        return {name: growth for name, growth in found.items() if growth}
-
     def to_frame(self) -> pd.DataFrame:
         """Returns one row per measurement, with the columns of `Measurement`."""
         return frame_of(self.measurements)

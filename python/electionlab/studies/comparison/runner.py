@@ -129,11 +129,6 @@ class ProtocolBenchmark:
             return "worst_order_messages"
         return "one_proposer_messages" if "proposers" in self.subject.options else ""
 
-    @property
-    def other_growth(self) -> Growth | None:
-        """How the messages grow in the special case, or None if there is none."""
-        return self._fit_growth(self.special_metric) if self.special_metric else None
-
     def _run_seeds(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
         return for_each_seed(
             play, runs, seed=self._plan.seed, threads=self._plan.threads, progress=False
