@@ -114,14 +114,8 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
     kind = action["action"]
     if kind in ("at", "when"):
         yield from surprises(cluster, action["do"], now=False)
-    elif kind == "at_random" and (fault := action["plan"]["do"])["action"] in _LINK_FAULTS:
-        if fault["action"] == "set_link" or fault.get("groups") or fault.get("sender"):
-            yield from surprises(cluster, fault, now=False)
-        elif not cluster.protocol.facts["members_talk"]:
-            yield (
-                f"a random {fault['action']} has no effect: it separates only members, but "
-                f"{_only_services(cluster)}; use isolate('random')"
-            )
+    elif kind == "at_random":
+        yield from _random_fault_surprises(cluster, action["plan"]["do"])
     elif kind == "crash" and action.get("lose_disk") and action.get("restart_after_ms") is None:
         yield (
             "lose_disk=True has no effect without restart_after_ms; use restart(node, "
@@ -131,33 +125,57 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
         yield f"{kind} has no effect: {why}"
     elif kind == "partition" and len(groups := action.get("groups") or ()) > 1:
         groups = [group if isinstance(group, (list, tuple)) else [group] for group in groups]
-        named = [node for group in groups for node in group]
-        unnamed = set(cluster.protocol.labels).difference(named)
-        if now and "leader" in named:
-            unnamed.discard(cluster.leader)
-            named.remove("leader")
-        if len(unnamed) > sum(node in _SYMBOLIC_TARGETS for node in named):
-            yield (
-                f"partition: the nodes {sorted(unnamed)} are in no group, so they keep their links "
-                "to all sides. Put them into a group, or use cut(one, other, both_ways=True) for a "
-                "partial partition"
-            )
-        for label, name in _services(cluster).items():
-            if label not in named and name not in named:
-                talk = cluster.protocol.facts["members_talk"]
-                yield (
-                    f"partition: the {name} is in no group, so all sides still reach it"
-                    f"{'' if talk else ', and the members send nothing to each other'}. Put its "
-                    f"label {label!r} into a group, or use isolate(node)"
-                )
-        sides = [[node for node in group if node not in _SYMBOLIC_TARGETS] for group in groups]
-        if now and "leader" in {node for group in groups for node in group}:
-            sides = [[node for node in side if node != cluster.leader] for side in sides]
-        if now and any(_is_split(cluster, side) for side in sides):
+        yield from _left_out_of_groups(cluster, groups, now=now)
+        if now and _has_cut_inside_group(cluster, groups):
             yield (
                 "partition: links inside a group are still cut, because a partition adds to "
                 "earlier cuts; call heal() first"
             )
+
+
+def _random_fault_surprises(cluster: Any, fault: Mapping[str, Any]) -> Iterator[str]:
+    """Yields the warnings for the fault that `at_random` repeats."""
+    if fault["action"] not in _LINK_FAULTS:
+        return
+    if fault["action"] == "set_link" or fault.get("groups") or fault.get("sender"):
+        yield from surprises(cluster, fault, now=False)
+    elif not cluster.protocol.facts["members_talk"]:
+        yield (
+            f"a random {fault['action']} has no effect: it separates only members, but "
+            f"{_only_services(cluster)}; use isolate('random')"
+        )
+
+
+def _left_out_of_groups(cluster: Any, groups: list[Any], *, now: bool) -> Iterator[str]:
+    """Yields a warning for the members that a partition leaves out, and one for each service."""
+    named = [node for group in groups for node in group]
+    unnamed = set(cluster.protocol.labels).difference(named)
+    if now and "leader" in named:
+        unnamed.discard(cluster.leader)
+        named.remove("leader")
+    if len(unnamed) > sum(node in _SYMBOLIC_TARGETS for node in named):
+        yield (
+            f"partition: the nodes {sorted(unnamed)} are in no group, so they keep their links "
+            "to all sides. Put them into a group, or use cut(one, other, both_ways=True) for a "
+            "partial partition"
+        )
+    for label, name in _services(cluster).items():
+        if label not in named and name not in named:
+            talk = cluster.protocol.facts["members_talk"]
+            yield (
+                f"partition: the {name} is in no group, so all sides still reach it"
+                f"{'' if talk else ', and the members send nothing to each other'}. Put its "
+                f"label {label!r} into a group, or use isolate(node)"
+            )
+
+
+def _has_cut_inside_group(cluster: Cluster, groups: list[Any]) -> bool:
+    """Whether the first node of some group is cut off from another node of that group."""
+    sides = [[node for node in group if node not in _SYMBOLIC_TARGETS] for group in groups]
+    if any("leader" in group for group in groups):
+        # The partition has removed the leader from the group that names it by its label.
+        sides = [[node for node in side if node != cluster.leader] for side in sides]
+    return any(cluster._is_cut(side[0], other) for side in sides for other in side[1:])
 
 
 def _services(cluster: Any) -> dict[Label, str]:
@@ -200,7 +218,3 @@ def _why_unused(cluster: Any, fault: Mapping[str, Any], *, now: bool) -> str | N
         f"this ring or graph has no link from {fault['sender']} to {fault['receiver']}; "
         "protocol.topology.edges lists its links"
     )
-
-
-def _is_split(cluster: Cluster, nodes: list[Any]) -> bool:
-    return any(cluster._is_cut(nodes[0], other) for other in nodes[1:])
