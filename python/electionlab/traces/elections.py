@@ -365,46 +365,67 @@ def _needed(tally: Tally, cluster: Cluster, is_quorum: IsQuorum) -> int:
 
 def _loss(run: _Run, election: Election, is_quorum: IsQuorum, has_later: bool) -> str:
     """Returns the outcome of an election without a winner, and notes who was absent."""
-    everyone, tallies = set(run.members), election.tallies
-    end = max(tally.end for tally in tallies if tally.kind == tallies[0].kind)
-    tallies = [tally for tally in tallies if tally.kind == tallies[-1].kind]
-    is_accepting = tallies[0].kind == "acceptance"
-    voted = {voter for tally in tallies for voter in tally.voters}
-    absences, reaches = [], []
+    first_kind, last_kind = election.tallies[0].kind, election.tallies[-1].kind
+    end = max(tally.end for tally in election.tallies if tally.kind == first_kind)
+    tallies = [tally for tally in election.tallies if tally.kind == last_kind]
+    reaches, election.absent = _reaches(run, tallies, end)
+    election.reach = max(map(len, reaches))
+    if not any(map(is_quorum, reaches)):
+        if election.reach and is_quorum(set(run.members) - set(election.absent)):
+            election.absent = {}
+        return "out of reach"
+    # A node of Zab can still change its vote.
+    votes_are_final = election.word != "round"
+    if votes_are_final and (why := _why_hopeless(run, election.epoch, tallies, reaches, is_quorum)):
+        return why
+    if end == math.inf or last_kind == "acceptance":
+        return "still open"
+    if has_later and election.word in ("term", "ballot"):
+        return "overtaken"
+    return "abandoned"
+
+
+def _reaches(
+    run: _Run, tallies: list[Tally], end: float
+) -> tuple[list[set[Label]], dict[Label, str]]:
+    """Returns the nodes that each candidate reached, and those that were absent for all of them."""
+    reaches: list[set[Label]] = []
+    absences = []
     for tally in tallies:
         absent = run.absent(tally.candidate, min(tally.end, end) - 1)
         if end < math.inf:
             missed = run.absent(tally.candidate, tally.start)
             absent |= {node: why for node, why in missed.items() if node not in tally.voters}
-        is_gone = absent.get(tally.candidate) == "down" and not is_accepting
         absences.append(absent)
-        reaches.append(set() if is_gone else everyone - set(absent) | set(tally.counted))
-    election.absent = {n: w for n, w in absences[0].items() if all(n in a for a in absences)}
-    election.reach = max(map(len, reaches))
+        if absent.get(tally.candidate) == "down" and tally.kind != "acceptance":
+            reaches.append(set())
+        else:
+            reaches.append(set(run.members) - set(absent) | set(tally.counted))
+    return reaches, {n: why for n, why in absences[0].items() if all(n in a for a in absences)}
+
+
+def _why_hopeless(
+    run: _Run, epoch: int, tallies: list[Tally], reaches: list[set[Label]], is_quorum: IsQuorum
+) -> str | None:
+    """Says why no candidate can win the votes of a quorum any more. Returns None if one can."""
+    voted = {voter for tally in tallies for voter in tally.voters}
+    is_accepting = tallies[0].kind == "acceptance"
 
     def is_hopeless(lost: Callable[[Tally], set[Label]]) -> bool:
         pairs = zip(tallies, reaches, strict=True)
         return not any(is_quorum(reach - (lost(t) - set(t.voters))) for t, reach in pairs)
 
-    if is_hopeless(lambda _: set()):
-        if election.reach and is_quorum(everyone - set(election.absent)):
-            election.absent = {}
-        return "out of reach"
-    # A node of Zab can still change its vote.
-    if election.word != "round":
-        if is_hopeless(lambda _: voted):
-            return "split"
-        if is_hopeless(lambda tally: voted | tally.refusers):
-            return "refused"
-        ahead = {n for n, views in run.views.items() if views and views[-1].epoch > election.epoch}
-        # In Paxos, a promise is of no use if its node can no longer accept.
-        can_accept = run.phases.get("acceptance")
-        if can_accept and not is_accepting and not can_accept(everyone - ahead):
-            return "overtaken"
-        if is_hopeless(lambda _: voted | ahead):
-            return "overtaken"
-        if is_accepting and is_hopeless(lambda _: ahead | set(run.learned)):
-            return "abandoned"
-    if end == math.inf or is_accepting:
-        return "still open"
-    return "overtaken" if has_later and election.word in ("term", "ballot") else "abandoned"
+    if is_hopeless(lambda _: voted):
+        return "split"
+    if is_hopeless(lambda tally: voted | tally.refusers):
+        return "refused"
+    ahead = {node for node, views in run.views.items() if views and views[-1].epoch > epoch}
+    # In Paxos, a promise is of no use if its node can no longer accept.
+    can_accept = run.phases.get("acceptance")
+    if can_accept and not is_accepting and not can_accept(set(run.members) - ahead):
+        return "overtaken"
+    if is_hopeless(lambda _: voted | ahead):
+        return "overtaken"
+    if is_accepting and is_hopeless(lambda _: ahead | set(run.learned)):
+        return "abandoned"
+    return None
