@@ -159,6 +159,36 @@ class _TimeoutCauses:
         return links[::-1]
 
 
+class _Traffic:
+    """Counts the messages of a trace by kind, from ``first_step`` on."""
+
+    def __init__(self, trace: Trace, first_step: int, uncounted_kinds: Sequence[str]) -> None:
+        self.sent, self.lost, self.uncounted = (collections.Counter[str]() for _ in range(3))
+        #: The step in which each message was sent.
+        self.sent_in: dict[int, int] = {}
+        #: The last step in which a view changed or a counted message arrived.
+        self.last_step = 0
+        for row in trace:
+            if row.step < first_step:
+                continue
+            is_counted = row.message_kind not in uncounted_kinds
+            if row.kind == "send":
+                self.sent_in[row.message] = row.step
+                (self.sent if is_counted else self.uncounted)[row.message_kind] += 1
+            elif row.kind == "drop" and is_counted:
+                self.lost[row.message_kind] += 1
+            elif row.kind == "view" or (row.kind == "deliver" and is_counted):
+                self.last_step = row.step
+
+
+def _in_message_delays(chain: list[tuple[str, float]], delay_ms: float) -> list[tuple[str, float]]:
+    """Joins the consecutive links of a chain that have one name, and converts their durations."""
+    return [
+        (name, round(sum(ms for _, ms in links) / delay_ms, 3))
+        for name, links in itertools.groupby(chain, lambda link: link[0])
+    ]
+
+
 def _conventions(protocol: Protocol | UserProtocol) -> _Conventions:
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as el.Bully(nodes=6)")
@@ -184,6 +214,32 @@ def _with_defaults(protocol: Protocol, **defaults: float) -> Protocol:
     return protocol.replace(**defaults | protocol._given_options())
 
 
+def _with_message_delay(
+    protocol: Protocol | UserProtocol, reply_timeout: str, delay_ms: float | None
+) -> tuple[Protocol | UserProtocol, float]:
+    """Returns the protocol and the message delay. By default, a reply may take two delays."""
+    if delay_ms is None:
+        options = protocol.options if isinstance(protocol, Protocol) else {}
+        delay_ms = options.get(reply_timeout, 20) / 2
+    delay_ms = real_number("delay_ms", delay_ms, at_least=0.01)
+    if isinstance(protocol, Protocol) and reply_timeout:
+        protocol = _with_defaults(protocol, **{reply_timeout: 2 * delay_ms})
+    return protocol, delay_ms
+
+
+def _with_starters(protocol: Protocol, starters: list[Label], noticed_by: NodesLike) -> Protocol:
+    """Makes these nodes the initiators or proposers of a protocol that elects only once."""
+    option = "proposers" if "proposers" in protocol.options else "initiators"
+    if protocol.options.get(option) != []:
+        raise ValueError(
+            f"noticed_by={noticed_by!r}: must be left out, because {protocol!r} already "
+            "determines which nodes start"
+        )
+    if option == "proposers":
+        protocol = _with_defaults(protocol, propose_after_ms=0)
+    return protocol.replace(**{option: starters})
+
+
 def _distinct_members(name: str, nodes: NodesLike, labels: Sequence[Label]) -> list[Label]:
     chosen = nodes_of(name, nodes)
     if len(set(chosen)) < len(chosen) or not set(chosen) <= set(labels):
@@ -206,6 +262,24 @@ def _expire_detector_timers(cluster: Cluster, timer: str, detectors: Sequence[La
             cluster.set_timer(node, timer, MAX_MS)
     for node in detectors:
         cluster.fire(node, timer)
+
+
+def _run_until_ended(
+    cluster: Cluster, conventions: _Conventions, within_ms: float
+) -> Leader | NoLeader:
+    """Runs until all live nodes follow one leader and the last counted message has arrived."""
+
+    def has_ended(cluster: Cluster) -> bool:
+        return cluster.agreed and all(
+            event.message_kind in conventions.uncounted
+            or event.timer in (conventions.detector, "heartbeat")
+            for event in cluster.pending
+        )
+
+    if cluster.run(until=has_ended, within_ms=within_ms):
+        return cluster.run_until_leader(within_ms=0)
+    reason = f"the election has not ended after {significant(cluster.now)} ms; {cluster.explain()}"
+    return NoLeader(reason, cluster.now)
 
 
 @explained
@@ -254,25 +328,14 @@ def run_election(
     """
     conventions = _conventions(protocol)
     labels = ranked(protocol.nodes_as_given)
-    options = protocol.options if isinstance(protocol, Protocol) else {}
-    if delay_ms is None:
-        delay_ms = options.get(conventions.reply_timeout, 20) / 2
-    delay_ms = real_number("delay_ms", delay_ms, at_least=0.01)
-    if isinstance(protocol, Protocol) and conventions.reply_timeout:
-        protocol = _with_defaults(protocol, **{conventions.reply_timeout: 2 * delay_ms})
-    detectors = [] if noticed_by is None else _distinct_members("noticed_by", noticed_by, labels)
-    if noticed_by is not None and not detectors:
-        raise ValueError(f"noticed_by={noticed_by!r}: must be at least one node")
-    if detectors and isinstance(protocol, Protocol) and not protocol.about["fails_over"]:
-        starters = "proposers" if "proposers" in options else "initiators"
-        if options.get(starters) != []:
-            raise ValueError(
-                f"noticed_by={noticed_by!r}: must be left out, because {protocol!r} already "
-                "determines which nodes start"
-            )
-        if starters == "proposers":
-            protocol = _with_defaults(protocol, propose_after_ms=0)
-        protocol, detectors = protocol.replace(**{starters: detectors}), []
+    protocol, delay_ms = _with_message_delay(protocol, conventions.reply_timeout, delay_ms)
+    detectors: list[Label] = []
+    if noticed_by is not None:
+        detectors = _distinct_members("noticed_by", noticed_by, labels)
+        if not detectors:
+            raise ValueError(f"noticed_by={noticed_by!r}: must be at least one node")
+        if isinstance(protocol, Protocol) and not protocol.about["fails_over"]:
+            protocol, detectors = _with_starters(protocol, detectors, noticed_by), []
     if crashed is None:
         crashed = [labels[-1]] if detectors else []
     down = _distinct_members("crashed", crashed, labels)
@@ -295,42 +358,14 @@ def run_election(
         cluster.crash(node)
     if detectors:
         _expire_detector_timers(cluster, conventions.detector, detectors)
-
-    def has_ended(cluster: Cluster) -> bool:
-        return cluster.agreed and all(
-            event.message_kind in conventions.uncounted
-            or event.timer in (conventions.detector, "heartbeat")
-            for event in cluster.pending
-        )
-
-    leader: Leader | NoLeader
-    if cluster.run(until=has_ended, within_ms=min(max(60_000, 100 * len(labels) * delay_ms), 1e8)):
-        leader = cluster.run_until_leader(within_ms=0)
-    else:
-        reason = (
-            f"the election has not ended after {significant(cluster.now)} ms; {cluster.explain()}"
-        )
-        leader = NoLeader(reason, cluster.now)
+    within_ms = min(max(60_000, 100 * len(labels) * delay_ms), 1e8)
+    leader = _run_until_ended(cluster, conventions, within_ms)
     stop_watching()
 
-    sent, lost, uncounted = (collections.Counter[str]() for _ in range(3))
-    sent_in, last_step = {}, 0
-    for row in cluster.trace:
-        if row.step < first_step:
-            continue
-        is_counted = row.message_kind not in conventions.uncounted
-        if row.kind == "send":
-            sent_in[row.message] = row.step
-            (sent if is_counted else uncounted)[row.message_kind] += 1
-        elif row.kind == "drop" and is_counted:
-            lost[row.message_kind] += 1
-        elif row.kind == "view" or (row.kind == "deliver" and is_counted):
-            last_step = row.step
-    chain = [
-        (name, round(sum(ms for _, ms in links) / delay_ms, 3))
-        for name, links in itertools.groupby(causes.chain(last_step, sent_in), lambda link: link[0])
-    ]
-    return Election(leader, dict(sent), dict(lost), dict(uncounted), chain, delay_ms, cluster)
+    traffic = _Traffic(cluster.trace, first_step, conventions.uncounted)
+    chain = _in_message_delays(causes.chain(traffic.last_step, traffic.sent_in), delay_ms)
+    sent, lost, uncounted = dict(traffic.sent), dict(traffic.lost), dict(traffic.uncounted)
+    return Election(leader, sent, lost, uncounted, chain, delay_ms, cluster)
 
 
 @explained
