@@ -8,7 +8,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 # Each key lists words that a user may try, and its value lists our names for them. A name is
@@ -95,8 +95,6 @@ def no_attribute(
         elsewhere: Names that exist on related objects, each with the way to write it from here,
             such as ``{"save": "trace.save"}``.
     """
-    from electionlab._core import closest
-
     message = f"{owner} has no attribute {name!r}"
     if name.startswith("_"):
         return AttributeError(message)
@@ -104,23 +102,7 @@ def no_attribute(
     paths = {**(elsewhere or {}), **{each: each for each in names}}
     if "to_frame" in paths:
         paths.setdefault("to_csv", f"{paths['to_frame']}().to_csv")
-    text = name if name.isprintable() else ""
-    ours = [
-        each
-        for theirs, words in _SYNONYMS.items()
-        if _normalise_name(text) in _normalise_name(theirs).split()
-        for each in words.split()
-    ]
-    # There are so many names elsewhere that some are similar by chance, so ask for more there.
-    alike = [each for each in paths if each[:2].lower() == text[:2].lower()]
-    found = (
-        [each for each in paths if each == text]
-        or [each for each in paths if _normalise_name(each) == _normalise_name(text)][-1:]
-        or [each for each in ours if each in names]
-        or [each for each in ours if each in paths]
-        or [each for each in [closest(text, names) or closest(text, alike)] if each]
-    )
-    if found:
+    if found := _suggestions(name if name.isprintable() else "", names, paths):
         message += f"; did you mean {' or '.join(repr(paths[each]) for each in found)}?"
         if paths[found[0]].removeprefix("electionlab.") == f"actions.{found[0]}":
             message += f" That only describes the action, and cluster.{found[0]} performs it."
@@ -128,6 +110,33 @@ def no_attribute(
         message += f"; it has {', '.join(names)}"
     # With ``name`` but no ``obj``, Python does not add a suggestion of its own.
     return AttributeError(message, name=name)
+
+
+def _suggestions(text: str, own: list[str], known: Collection[str]) -> list[str]:
+    """Returns the known names that ``text`` may mean. The object's own names are preferred."""
+    from electionlab._core import closest
+
+    if text in known:
+        return [text]
+    if respelt := [each for each in known if _normalise_name(each) == _normalise_name(text)]:
+        return respelt[-1:]
+    for names in (own, known):
+        if synonyms := [each for each in _synonyms(text) if each in names]:
+            return synonyms
+    # There are so many names elsewhere that some are similar by chance, so ask for more there.
+    alike = [each for each in known if each[:2].lower() == text[:2].lower()]
+    similar = closest(text, own) or closest(text, alike)
+    return [similar] if similar else []
+
+
+def _synonyms(word: str) -> list[str]:
+    """Returns our names for a word that a user has tried."""
+    return [
+        each
+        for theirs, ours in _SYNONYMS.items()
+        if _normalise_name(word) in _normalise_name(theirs).split()
+        for each in ours.split()
+    ]
 
 
 def suggest_attributes(cls: type) -> None:

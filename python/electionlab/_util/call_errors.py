@@ -95,53 +95,85 @@ def _signature_mismatch(
     given: Mapping[str, Any],
 ) -> str | None:
     """Describes how the arguments violate the function's signature. Returns None if they fit."""
-    signature = inspect.signature(function)
     try:
-        signature.bind(*args, **given)
+        inspect.signature(function).bind(*args, **given)
     except TypeError:
         pass
     else:
         return None
-    taken = [p for p in signature.parameters.values() if p.name != "self"]
-    names = [p.name for p in taken if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
-    created = args[0] if function.__name__ == "__init__" else None
-    args = args[1:] if "self" in signature.parameters else args
-    placed = [p.name for p in taken if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
-    for argument, value in given.items():
-        if argument not in names and not any(p.kind is p.VAR_KEYWORD for p in taken):
-            if hint := attribute_hint(created, argument):
-                return f"{argument}={value!r}: {hint}"
-            if not names:
-                return f"{argument}={value!r}: {name} takes no arguments"
-            values, filled = (*args, *given.values()), placed[: len(args)]
-            if home := _keyword_hint(function, argument, value, values, filled, placed):
-                return f"{argument}={value!r}: {name} takes it as part of another argument: {home}"
-            # `check` and `soak` take an amount of faults, so users try that word for actions.
-            guess = "actions" if argument == "faults" and "actions" in names else argument
-            return f"{argument}={value!r}: {meant(guess, names, f'{name} takes')}"
-    if len(args) > len(placed):
-        others = [each for each in names if each not in placed]
-        if "ax" in others and isinstance(args[len(placed)], (str, os.PathLike)):
-            path = args[len(placed)]
-            return f"{path!r}: {name} returns axes; to save them, add .figure.savefig({path!r})"
-        return f"{args[len(placed)]!r}: {name} takes {_listed(placed)} by position" + (
-            f"; use one of the keywords {', '.join(others)}" if others else " and nothing else"
-        )
-    for argument in placed[: len(args)]:
-        if argument in given:
-            return (
-                f"{argument}={given[argument]!r}: is also given by position, because the order is "
-                f"{name}({', '.join(placed)})"
-            )
-    missing = [
-        p.name
-        for p in taken
-        if p.default is p.empty
-        and p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)
-        and p.name not in (*placed[: len(args)], *given)
-    ]
-    about = _argument_description(described_by, missing[0]) or f"; it takes {', '.join(names)}"
-    return f"{missing[0]}: must be given to {name}{about}"
+    call = _InvalidCall(function, name, args, given)
+    return (
+        call.unknown_keyword()
+        or call.extra_argument()
+        or call.repeated_argument()
+        or call.missing_argument(described_by)
+    )
+
+
+class _InvalidCall:
+    """A call that does not fit its function's signature. Each method describes one mistake."""
+
+    def __init__(
+        self, function: Callable[..., Any], name: str, args: Sequence[Any], given: Mapping[str, Any]
+    ) -> None:
+        parameters = inspect.signature(function).parameters
+        taken = [p for p in parameters.values() if p.name != "self"]
+        self.function, self.name, self.given = function, name, given
+        self.created = args[0] if function.__name__ == "__init__" else None
+        self.args = args[1:] if "self" in parameters else args
+        self.takes_any_keyword = any(p.kind is p.VAR_KEYWORD for p in taken)
+        self.named = {p.name: p for p in taken if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)}
+        #: The parameters that can be given by position, and those that were.
+        self.placed = [p.name for p in self.named.values() if p.kind is not p.KEYWORD_ONLY]
+        self.filled = self.placed[: len(self.args)]
+
+    def unknown_keyword(self) -> str | None:
+        for keyword, value in self.given.items():
+            if keyword not in self.named and not self.takes_any_keyword:
+                return f"{keyword}={value!r}: {self._advice(keyword, value)}"
+        return None
+
+    def _advice(self, keyword: str, value: Any) -> str:
+        """Says what to write instead of an unknown keyword."""
+        if hint := attribute_hint(self.created, keyword):
+            return hint
+        if not self.named:
+            return f"{self.name} takes no arguments"
+        values = (*self.args, *self.given.values())
+        if home := _keyword_hint(self.function, keyword, value, values, self.filled, self.placed):
+            return f"{self.name} takes it as part of another argument: {home}"
+        # `check` and `soak` take an amount of faults, so users try that word for actions.
+        guess = "actions" if keyword == "faults" and "actions" in self.named else keyword
+        return meant(guess, list(self.named), f"{self.name} takes")
+
+    def extra_argument(self) -> str | None:
+        if len(self.args) <= len(self.placed):
+            return None
+        extra = self.args[len(self.placed)]
+        keywords = [each for each in self.named if each not in self.placed]
+        if "ax" in keywords and isinstance(extra, (str, os.PathLike)):
+            advice = f"to save them, add .figure.savefig({extra!r})"
+            return f"{extra!r}: {self.name} returns axes; {advice}"
+        problem = f"{extra!r}: {self.name} takes {_listed(self.placed)} by position"
+        if keywords:
+            return f"{problem}; use one of the keywords {', '.join(keywords)}"
+        return f"{problem} and nothing else"
+
+    def repeated_argument(self) -> str | None:
+        for argument in self.filled:
+            if argument in self.given:
+                return (
+                    f"{argument}={self.given[argument]!r}: is also given by position, because the "
+                    f"order is {self.name}({', '.join(self.placed)})"
+                )
+        return None
+
+    def missing_argument(self, described_by: object) -> str:
+        required = [p.name for p in self.named.values() if p.default is p.empty]
+        missing = [each for each in required if each not in (*self.filled, *self.given)]
+        about = _argument_description(described_by, missing[0])
+        about = about or f"; it takes {', '.join(self.named)}"
+        return f"{missing[0]}: must be given to {self.name}{about}"
 
 
 def attribute_hint(owner: object, name: str) -> str:
