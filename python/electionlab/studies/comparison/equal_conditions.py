@@ -33,20 +33,10 @@ _RANGE_TOLERANCE = 0.06
 
 def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -> list[Subject]:
     """Validates the arguments of `compare`, and gives each protocol its size and its times."""
-    protocols = MAIN_PROTOCOLS if protocols is None else protocols
-    is_list = isinstance(protocols, Iterable) and not isinstance(protocols, str)
-    given = list(protocols) if is_list else [protocols]
-    if not given:
-        raise _not_protocols(protocols)
-    given = [one for each in given for one in (PROTOCOLS if _is_all(each) else [each])]
-    sizes = [each.nodes for each in given if isinstance(each, (Protocol, UserProtocol))]
-    sizes = [whole_number("nodes", size, 3, 64) for size in (sizes if nodes is None else [nodes])]
-    size = sizes[0] if sizes else NODES
+    given = _protocol_list(protocols)
+    size = _common_size(given, nodes)
     built = [_build(each, size) for each in given]
-    if timeout_ms is None:
-        common_ms = next((_scale_ms(p, None) for _, p in built if _has_own_times(p)), TIMEOUT_MS)
-    else:
-        common_ms = real_number("timeout_ms", timeout_ms, above=0)
+    common_ms = _common_timeout_ms([protocol for _, protocol in built], timeout_ms)
     subjects: list[Subject] = []
     for position, (name, original) in enumerate(built):
         if (name, original) in built[:position]:
@@ -67,6 +57,33 @@ def read_subjects(protocols: Any, nodes: int | None, timeout_ms: float | None) -
             protocol = protocol.numbered()  # the order of the labels becomes a ring's `order`
         subjects.append(Subject(label, protocol, scale_ms, is_resizable=bool(name)))
     return subjects
+
+
+def _protocol_list(protocols: Any) -> list[Any]:
+    """Returns the argument as a list, with the names of all protocols in place of "all"."""
+    if protocols is None:
+        return list(MAIN_PROTOCOLS)
+    is_list = isinstance(protocols, Iterable) and not isinstance(protocols, str)
+    given = list(protocols) if is_list else [protocols]
+    if not given:
+        raise _not_protocols(protocols)
+    return [one for each in given for one in (PROTOCOLS if _is_all(each) else [each])]
+
+
+def _common_size(given: list[Any], nodes: int | None) -> int:
+    """Returns ``nodes``, or else the size of the first protocol that has one."""
+    if nodes is not None:
+        return whole_number("nodes", nodes, 3, 64)
+    sized = [each for each in given if isinstance(each, (Protocol, UserProtocol))]
+    sizes = [whole_number("nodes", each.nodes, 3, 64) for each in sized]
+    return sizes[0] if sizes else NODES
+
+
+def _common_timeout_ms(protocols: list[Protocol | UserProtocol], timeout_ms: float | None) -> float:
+    """Returns ``timeout_ms``, or else the timeout of the first protocol with times of its own."""
+    if timeout_ms is not None:
+        return real_number("timeout_ms", timeout_ms, above=0)
+    return next((_scale_ms(each, None) for each in protocols if _has_own_times(each)), TIMEOUT_MS)
 
 
 def _is_all(given: Any) -> bool:
