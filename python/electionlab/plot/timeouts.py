@@ -307,60 +307,93 @@ def _headline(lanes: Lanes, found: Sequence[Timeout]) -> str:
     if not len(trace):
         return EMPTY_RUN
     faults = _main_fault(lanes, found)
-    since = faults[0][0] if faults else lanes.start_ms
-    names = timeline.actor_names(trace)
-    expired = [t for t in found if t.ending == "expired" and t.end_ms >= since]
-    running = [t for t in found if t.ending == "running" and lanes.shows(t.due_ms)]
-    order = "next" if any(t.ending == "expired" and t.end_ms < since for t in found) else "first"
-
-    def first(among: Sequence[Timeout], one: str, several: str) -> str:
-        times = [t.end_ms if among is expired else t.due_ms for t in among]
-        at_ms = min(times)
-        earliest, verb = among[times.index(at_ms)], "expires" if among is expired else "is due"
-        if trace._declared("base_name") not in TIMEOUTS:
-            # The timer may only pace heartbeats, so its node need not have timed out.
-            timer = f"the {earliest.name} of {names[earliest.node - 1]}"
-            return f"{timer} {verb} {order}, at {moment(trace, at_ms)}"
-        nodes = {t.node for t, at in zip(among, times, strict=True) if at == at_ms}
-        if len(nodes) > 1:
-            who = name_nodes([trace.labels[node - 1] for node in sorted(nodes)])
-            return f"{who} {several} together at {moment(trace, at_ms)}"
-        (node,) = nodes
-        if node > trace.nodes:
-            return f"the {earliest.name} {verb} at the {names[node - 1]} at {moment(trace, at_ms)}"
-        which = f" ({earliest.name})" if len(TIMEOUTS[trace._declared("base_name")]) > 1 else ""
-        return f"{names[node - 1]} {one} {order}{which}, at {moment(trace, at_ms)}"
-
-    if expired:
-        state = first(expired, "times out", "time out")
-    elif running and not any(t.ending == "reset" and t.start_ms > since for t in found):
-        state = first(running, "is due to time out", "are due to time out")
+    since_ms = faults[0][0] if faults else lanes.start_ms
+    expired = [t for t in found if t.ending == "expired" and t.end_ms >= since_ms]
+    if candidates := expired or _about_to_expire(lanes, found, since_ms):
+        is_next = any(t.ending == "expired" and t.end_ms < since_ms for t in found)
+        state = _describe_earliest(trace, candidates, "next" if is_next else "first")
     else:
-        # A service may have more deadlines than its lane shows, such as one for each session.
-        none = "none of these timeouts" if trace.actors > trace.nodes else "no timeout"
-        state = f"{none} expires from {'then' if faults else moment(trace, since)} until "
-        state += moment(trace, min(lanes.end_ms, trace.end_ms))
+        state = _describe_no_expiry(lanes, "then" if faults else moment(trace, since_ms))
     if len(lanes.nodes) < trace.nodes:
         state = f"of the nodes shown, {state}"
-    parts = [*(f"{what} at {moment(trace, at)}" for at, what in faults), state]
-    after = min((t.end_ms for t in expired), default=lanes.end_ms)
-    reigns = takeovers(trace, after, lanes.end_ms)
+    clauses = [f"{what} at {moment(trace, at_ms)}" for at_ms, what in faults]
+    return _join_clauses([*clauses, state, *_describe_outcome(lanes, expired, since_ms)])
+
+
+def _about_to_expire(lanes: Lanes, found: Sequence[Timeout], since_ms: float) -> list[Timeout]:
+    """Returns the running timeouts that are due within the plot, unless resets still go on."""
+    if any(t.ending == "reset" and t.start_ms > since_ms for t in found):
+        return []
+    return [t for t in found if t.ending == "running" and lanes.shows(t.due_ms)]
+
+
+def _describe_earliest(trace: Trace, among: Sequence[Timeout], order: str) -> str:
+    """Says who times out first. The timeouts have either all expired, or are all still running."""
+    if among[0].ending == "expired":
+        times = [t.end_ms for t in among]
+        expires, times_out, time_out = "expires", "times out", "time out"
+    else:
+        times = [t.due_ms for t in among]
+        expires, times_out, time_out = "is due", "is due to time out", "are due to time out"
+    at_ms = min(times)
+    earliest = [t for t, at in zip(among, times, strict=True) if at == at_ms]
+    timer, node = earliest[0].name, earliest[0].node
+    who, when = timeline.actor_names(trace)[node - 1], moment(trace, at_ms)
+    protocol = trace._declared("base_name")
+    if protocol not in TIMEOUTS:
+        # The timer may only pace heartbeats, so its node need not have timed out.
+        return f"the {timer} of {who} {expires} {order}, at {when}"
+    if len(nodes := {t.node for t in earliest}) > 1:
+        who = name_nodes([trace.labels[node - 1] for node in sorted(nodes)])
+        return f"{who} {time_out} together at {when}"
+    if node > trace.nodes:
+        return f"the {timer} {expires} at the {who} at {when}"
+    if len(TIMEOUTS[protocol]) > 1:
+        return f"{who} {times_out} {order} ({timer}), at {when}"
+    return f"{who} {times_out} {order}, at {when}"
+
+
+def _describe_no_expiry(lanes: Lanes, since: str) -> str:
+    trace = lanes.trace
+    # A service may have more deadlines than its lane shows, such as one for each session.
+    none = "none of these timeouts" if trace.actors > trace.nodes else "no timeout"
+    return f"{none} expires from {since} until {moment(trace, min(lanes.end_ms, trace.end_ms))}"
+
+
+def _describe_outcome(lanes: Lanes, expired: Sequence[Timeout], since_ms: float) -> list[str]:
+    """Returns clauses that say who leads after the first expiry, or that nobody has won."""
+    trace = lanes.trace
+    first_ms = min((t.end_ms for t in expired), default=lanes.end_ms)
+    reigns = takeovers(trace, first_ms, lanes.end_ms)
     if len(reigns) > 1:
-        parts.append(f"after that, a leader takes over {len(reigns):,} times")
-    elif reigns:
-        (reign,) = reigns
-        for at_ms in healings(trace, since, reign.start_ms)[-1:]:
-            parts.append(f"the network heals at {moment(trace, at_ms)}")
-        parts.append(f"{names[reign.node - 1]} leads at {moment(trace, reign.start_ms)}")
-        spans = timeline.role_spans(trace)
-        acting = (s for s in spans if s.start_ms < reign.start_ms < s.end_ms and s.role == "leader")
-        if rival := next((span.node for span in acting if span.node != reign.node), 0):
-            parts[-1] += f", while {names[rival - 1]} still does"
-    elif len(expired) > len({(t.node, t.name) for t in expired}):
+        return [f"after that, a leader takes over {len(reigns):,} times"]
+    if reigns:
+        return _describe_takeover(trace, reigns[0], since_ms)
+    if len(expired) > len({(t.node, t.name) for t in expired}):
         # A timeout has expired twice, so an attempt has failed.
         end_ms = min(lanes.end_ms, trace.end_ms)
         diagnosis = next(diagnoses(trace, [end_ms]))
         if diagnosis and diagnosis.state not in _SETTLED:
-            parts.append(f"nobody has won by {moment(trace, end_ms)}")
-    gap = ";\n" if len("; ".join(parts)) > 95 else "; "
-    return capitalized(gap.join(filter(None, ["; ".join(parts[:2]), "; ".join(parts[2:])])))
+            return [f"nobody has won by {moment(trace, end_ms)}"]
+    return []
+
+
+def _describe_takeover(trace: Trace, reign: timeline.Reign, since_ms: float) -> list[str]:
+    """Returns clauses that name a new leader, a healing before it, and a leader that remains."""
+    names = timeline.actor_names(trace)
+    takeover = f"{names[reign.node - 1]} leads at {moment(trace, reign.start_ms)}"
+    spans = timeline.role_spans(trace)
+    acting = (s for s in spans if s.start_ms < reign.start_ms < s.end_ms and s.role == "leader")
+    if rival := next((span.node for span in acting if span.node != reign.node), 0):
+        takeover += f", while {names[rival - 1]} still does"
+    if healed := healings(trace, since_ms, reign.start_ms):
+        return [f"the network heals at {moment(trace, healed[-1])}", takeover]
+    return [takeover]
+
+
+def _join_clauses(clauses: Sequence[str]) -> str:
+    """Joins clauses to a title. A long title starts a new line after its second clause."""
+    title = "; ".join(clauses)
+    if len(title) > 95 and len(clauses) > 2:
+        title = "; ".join(clauses[:2]) + ";\n" + "; ".join(clauses[2:])
+    return capitalized(title)
