@@ -106,6 +106,7 @@ def _signature_mismatch(
         call.unknown_keyword()
         or call.extra_argument()
         or call.repeated_argument()
+        or call.positional_only_argument()
         or call.missing_argument(described_by)
     )
 
@@ -165,6 +166,16 @@ class _InvalidCall:
                 return (
                     f"{argument}={self.given[argument]!r}: is also given by position, because the "
                     f"order is {self.name}({', '.join(self.placed)})"
+                )
+        return None
+
+    def positional_only_argument(self) -> str | None:
+        for argument in self.placed[len(self.filled) :]:
+            parameter = self.named[argument]
+            if parameter.kind is parameter.POSITIONAL_ONLY and argument in self.given:
+                return (
+                    f"{argument}={self.given[argument]!r}: must be given by position, in the "
+                    f"order {self.name}({', '.join(self.placed)})"
                 )
         return None
 
