@@ -3,7 +3,7 @@
 // Each run forces some links to be silent for a while, or some timeouts to be very short. An
 // election is then weighted by the inverse of its likelihood ratio, which is taken over the whole
 // mixture of silences and over all times at which they could have been placed. The estimate is
-// therefore unbiased for every mixture. `sweeps/spurious.py` chooses the mixture, and
+// therefore unbiased for every mixture. `sweeps/rare_events/spurious.py` chooses the mixture, and
 // docs/validation/rare_events.md explains the method.
 #pragma once
 
