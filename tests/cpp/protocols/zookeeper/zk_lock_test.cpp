@@ -60,7 +60,7 @@ struct Member : Machine<ZkLock> {
 
 const std::string controller = "/controller", active = "/ActiveStandbyElectorLock",
                   crumb = "/ActiveBreadCrumb";
-Stat stat(Zxid czxid, std::int64_t version, SessionId owner) {
+Stat stat(coordination::Zxid czxid, std::int64_t version, SessionId owner) {
     return {czxid, czxid, czxid, version, 0, owner, 0};
 }
 
