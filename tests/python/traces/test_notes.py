@@ -206,3 +206,19 @@ def test_describe_tells_one_event_with_its_notes(family: type) -> None:
     assert text in str(cluster.trace)
     with pytest.raises(ValueError, match="event=999"):
         cluster.trace.describe(999)
+
+
+@pytest.mark.parametrize(
+    ("durable", "expected"), [(False, "unknown_lease_expires"), (True, "lease_expires")]
+)
+def test_a_restarted_lease_manager_names_only_a_holder_that_it_knows(
+    durable: bool, expected: str
+) -> None:
+    cluster = el.Cluster(el.Lease(3, durable_grants=durable), seed=1, initial_leader=1)
+    cluster.run_for(1)
+    cluster.crash(1)
+    cluster.crash("lease manager", restart_after_ms=10)
+    cluster.run_for(400)
+    (note,) = [note for note in cluster.trace.notes() if note.id.endswith("lease_expires")]
+    assert note.id == expected
+    assert "None" not in note.text
