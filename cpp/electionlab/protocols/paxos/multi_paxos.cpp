@@ -1,4 +1,5 @@
-// The rules of Multi-Paxos. The messages, the state and the options are in multi_paxos.h.
+// The rules of Multi-Paxos, with the numbers that they have in docs/protocols/multi_paxos.md. The
+// messages, the state and the options are in multi_paxos.h.
 #include "electionlab/protocols/paxos/multi_paxos.h"
 
 #include <algorithm>
@@ -39,8 +40,8 @@ void update_entries(MultiPaxos::Disk& disk, std::int64_t slot) {
 
 // --- election: phase 1, once for all slots -------------------------------------------------------
 
-// The candidate picks a new ballot. Acting as an acceptor, it immediately promises that ballot and
-// writes the promise to its disk, so that it cannot reuse the ballot after a restart.
+// Rule 1. The candidate picks a new ballot. Acting as an acceptor, it immediately promises that
+// ballot and writes the promise to its disk, so that it cannot reuse the ballot after a restart.
 void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     s.disk.promised = {std::max(s.disk.promised.round, m.round_seen) + 1, ctx.self};
@@ -58,6 +59,8 @@ void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects
     }
 }
 
+// Rules 1 and 5. An acceptor promises unless it has promised a higher ballot, and writes its
+// promise to disk before it replies.
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects) {
     if (m.ballot < s.disk.promised) {
         effects.note(
@@ -77,6 +80,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m,
     effects.send(from, Promise{m.ballot, s.disk.accepted});
 }
 
+// Rule 2. A candidate leads once a majority has promised.
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
     if (s.memory.role != Role::candidate || m.ballot != s.disk.promised) {
         effects.note("[ignores_promise] ignores a promise that it no longer needs");
@@ -121,8 +125,8 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     send_heartbeats(s, ctx, effects);
 }
 
-// The node has seen a higher ballot, but does not know yet whether that ballot's proposer has won.
-// So the node becomes a follower and waits to hear from a leader.
+// Rule 4. The node has seen a higher ballot, but does not know yet whether that ballot's proposer
+// has won. So the node becomes a follower and waits to hear from a leader.
 void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.role == Role::leader) {
         effects.note("[steps_down_higher_ballot] steps down because it sees a higher ballot");
@@ -144,6 +148,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects
 
 // --- leadership: phase 2, slot after slot --------------------------------------------------------
 
+// Rule 3. The leader puts a client's value into the next slot.
 void MultiPaxos::on_command(State& s, const Context& ctx, const Command& command,
                             Effects& effects) {
     if (s.memory.role != Role::leader) {

@@ -1,5 +1,6 @@
-// The rules of Paxos for proposers, acceptors and learners. The messages, the state and the options
-// are in paxos.h. `mutations.has(...)` is false unless a user injects that bug.
+// The rules of Paxos for proposers, acceptors and learners, with the numbers that they have in
+// docs/protocols/paxos.md. The messages, the state and the options are in paxos.h.
+// `mutations.has(...)` is false unless a user injects that bug.
 #include "electionlab/protocols/paxos/paxos.h"
 
 #include <algorithm>
@@ -24,9 +25,9 @@ LogValue required_value(const PaxosOptions& options, NodeId node) {
 
 // --- proposer ------------------------------------------------------------------------------------
 
-// Phase 1a. The proposer picks a ballot higher than any that it has seen. It is also an acceptor,
-// so it makes the first promise itself. It writes this promise to disk, so that it cannot reuse the
-// ballot after a restart.
+// Rule 1, phase 1a. The proposer picks a ballot higher than any that it has seen. It is also an
+// acceptor, so it makes the first promise itself. It writes this promise to disk, so that it cannot
+// reuse the ballot after a restart.
 void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     if (s.disk.chosen.made()) {
         return;
@@ -64,8 +65,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effe
     }
 }
 
-// Phase 2a. The proposer asks all acceptors to accept a value. If the promises reported an accepted
-// proposal, it must use that proposal's value. Otherwise it uses its own value.
+// Rule 2, phase 2a. The proposer asks all acceptors to accept a value. If the promises reported an
+// accepted proposal, it must use that proposal's value. Otherwise it uses its own value.
 void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::accepting;
     const bool bound =
@@ -87,8 +88,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& eff
     abandon_ballot(s, ctx, m.promised, effects);
 }
 
-// A proposer that learns of a higher ballot abandons its own ("Paxos Made Simple", sections 2.4 and
-// 2.5).
+// Rule 5. A proposer that learns of a higher ballot abandons its own ("Paxos Made Simple", sections
+// 2.4 and 2.5).
 void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& effects) {
     const bool proposes = s.memory.phase == Phase::preparing || s.memory.phase == Phase::accepting;
     if (!proposes || to <= s.memory.last_tried) {
@@ -106,8 +107,8 @@ void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& eff
 
 // --- acceptor ------------------------------------------------------------------------------------
 
-// Phase 1b. An acceptor promises to accept no lower ballot, unless it has already made a promise
-// for a higher ballot.
+// Rules 1 and 4, phase 1b. An acceptor promises to accept no lower ballot, unless it has already
+// made a promise for a higher ballot.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects) {
     if (s.disk.chosen.made()) {
         return effects.send(from, Chosen{s.disk.chosen});
@@ -133,7 +134,7 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effe
     abandon_ballot(s, ctx, m.ballot, effects);
 }
 
-// Phase 2b. An acceptor accepts the proposal unless it has promised a higher ballot.
+// Rules 2 and 4, phase 2b. An acceptor accepts the proposal unless it has promised a higher ballot.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, Effects& effects) {
     const Ballot ballot = m.proposal.ballot;
     if (s.disk.chosen.made()) {
@@ -179,9 +180,10 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Accepted& m, Eff
     count_acceptance(s, ctx, from, m.proposal, effects);
 }
 
-// A value is chosen when a quorum has accepted it in one ballot ("Paxos Made Simple", section 2.3).
-// A learner counts acceptances only for the highest ballot that it has seen. Ignoring lower ballots
-// is safe, because once a value is chosen, every higher ballot proposes the same value.
+// Rule 3. A value is chosen when a quorum has accepted it in one ballot ("Paxos Made Simple",
+// section 2.3). A learner counts acceptances only for the highest ballot that it has seen. Ignoring
+// lower ballots is safe, because once a value is chosen, every higher ballot proposes the same
+// value.
 void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
                              const Proposal& proposal, Effects& effects) {
     Memory& m = s.memory;

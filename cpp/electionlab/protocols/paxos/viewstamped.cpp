@@ -140,7 +140,7 @@ void Viewstamped::on_timer(State& s, const Context& ctx, Timer timer, Effects& e
     }
 }
 
-// View change, step 1. The node moves to the new view and sends StartViewChange to all other nodes.
+// Rule 2. The node moves to the new view and sends StartViewChange to all other nodes.
 void Viewstamped::begin_view_change(State& s, const Context& ctx, Epoch view, Effects& effects) {
     Memory& m = s.memory;
     set_view(s, ctx, view, effects);
@@ -170,8 +170,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartViewC
     }
 }
 
-// View change, step 2. The node sends DoViewChange to the new primary once it knows that a majority
-// (including itself) is changing to this view. From then on, no earlier view can make progress.
+// Rule 2. The node sends DoViewChange to the new primary once it knows that a majority (including
+// itself) is changing to this view. From then on, no earlier view can make progress.
 void Viewstamped::send_do_view_change(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     if (m.reported || !has_quorum(m.starting.size() + 1, ctx.members)) {
@@ -197,10 +197,10 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const DoViewChan
     }
 }
 
-// View change, step 3. The new primary collects logs from a majority. Each log comes with
-// `last_normal`, the last view in which its sender operated normally. The primary adopts the log
-// with the highest `last_normal`. If there is a tie, the longest log wins. The adopted log contains
-// every committed operation, because a majority stores each one, and any two majorities overlap.
+// Rule 3. The new primary collects logs from a majority. Each log comes with `last_normal`, the
+// last view in which its sender operated normally. The primary adopts the log with the highest
+// `last_normal`. If there is a tie, the longest log wins. The adopted log contains every committed
+// operation, because a majority stores each one, and any two majorities overlap.
 void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId from,
                                         const DoViewChange& report, Effects& effects) {
     Memory& m = s.memory;
@@ -224,7 +224,7 @@ void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId fro
     advance_commit(s, ctx, effects);
 }
 
-// View change, step 5. A backup adopts the new primary's log and returns to normal status.
+// Rule 3. A backup adopts the new primary's log and returns to normal status.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartView& m,
                      Effects& effects) {
     const bool waits = m.view == s.memory.view && s.memory.status == Status::view_change;
@@ -278,9 +278,9 @@ void Viewstamped::enter_normal_status(State& s, const Context& ctx, Effects& eff
 
 // --- rule 5: recovery (section 4.3) --------------------------------------------------------------
 
-// Recovery, step 1 ("Viewstamped Replication Revisited", section 4.3). A restarted node has lost
-// its state, so it asks the other nodes for the current state. The request carries a new nonce, so
-// that the node can recognise and ignore responses to an earlier recovery.
+// A restarted node has lost its state, so it asks the other nodes for the current state. The
+// request carries a new nonce, so that the node can recognise and ignore responses to an earlier
+// recovery.
 void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.status = Status::recovering;
     ++s.disk.nonce;
@@ -291,8 +291,8 @@ void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::recovery, TimerSpec::fixed(ctx.options.retry_interval));
 }
 
-// Recovery, step 2. A node answers a Recovery message only if its own status is normal. If the
-// message carries a later view than the node's own, the node starts a change to that view instead.
+// A node answers a Recovery message only if its own status is normal. If the message carries a
+// later view than the node's own, the node starts a change to that view instead.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& m,
                      Effects& effects) {
     if (m.view > s.memory.view) {
@@ -309,8 +309,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& 
     effects.send(from, answer);
 }
 
-// Recovery, step 3. The node has recovered once it has enough responses that carry its current
-// nonce. The responses must include one from the primary of the highest view that they report.
+// The node has recovered once it has enough responses that carry its current nonce. The responses
+// must include one from the primary of the highest view that they report.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryResponse& answer,
                      Effects& effects) {
     Found& found = s.memory.found;

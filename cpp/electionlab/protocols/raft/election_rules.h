@@ -1,6 +1,7 @@
 // The rules of Raft's election, in the order of Figure 2 of the Raft paper: the RequestVote RPC,
-// the AppendEntries RPC, and the rules for all servers, followers, candidates and leaders. The
-// state and the messages are declared in election.h.
+// the AppendEntries RPC, and the rules for all servers, followers, candidates and leaders. "Rule 1"
+// to "Rule 5" are the numbers in docs/protocols/raft.md. The state and the messages are declared in
+// election.h.
 //
 // To read plain Raft, skip the following two kinds of call. With the default options, they change
 // nothing.
@@ -20,7 +21,7 @@ namespace electionlab {
 
 // --- RequestVote RPC -----------------------------------------------------------------------------
 
-// The receiver of a vote request replies with its own term and its decision (Raft paper,
+// Rule 3. The receiver of a vote request replies with its own term and its decision (Raft paper,
 // section 5.2).
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RequestVote& m,
@@ -33,7 +34,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Reques
 template <class P>
 bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, const RequestVote& m,
                                   Effects& effects) {
-    // 1. Refuse the vote if the candidate's term is stale (Raft paper, section 5.1).
+    // Refuse the vote if the candidate's term is stale (Raft paper, section 5.1).
     if (m.term < s.disk.current_term) {
         effects.note(
             "[refuses_vote_stale_term] refuses because the request's term {term} is older than its "
@@ -41,9 +42,9 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
             m.term, s.disk.current_term);
         return false;
     }
-    // 2. Grant the vote only if no other candidate got it in this term (Raft paper, section 5.2),
-    // and only if the candidate's log is at least as up-to-date as this node's log (Raft paper,
-    // section 5.4.1).
+    // Grant the vote only if no other candidate got it in this term (Raft paper, section 5.2), and
+    // only if the candidate's log is at least as up-to-date as this node's log (Raft paper, section
+    // 5.4.1).
     if (s.disk.voted_for != no_node && s.disk.voted_for != from && !Bug::double_vote(ctx)) {
         effects.note(
             "[refuses_vote_already_voted] refuses because its vote in term {term} went to node "
@@ -93,7 +94,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartb
 template <class P>
 bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                                      Effects& effects) {
-    // 1. Reject the leader if its term is stale (Raft paper, section 5.1). Otherwise follow it.
+    // Reject the leader if its term is stale (Raft paper, section 5.1). Otherwise follow it.
     if (m.term < s.disk.current_term && !Bug::two_term_variables(s, ctx, from, m.term, effects)) {
         effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}", m.term);
         return false;
@@ -106,7 +107,7 @@ bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, 
 
 // --- Rules for all servers -----------------------------------------------------------------------
 
-// If a request or a reply carries a newer term, the receiver adopts that term and becomes a
+// Rule 1. If a request or a reply carries a newer term, the receiver adopts that term and becomes a
 // follower (Raft paper, section 5.1). Then it handles the message.
 template <class P>
 void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
@@ -176,8 +177,8 @@ void RaftElection<P>::on_restart(State& s, const Context& ctx, Effects& effects)
     Extensions::on_restart(s, ctx, effects);
 }
 
-// A node that hears from the leader of its term restarts its election timer. If the node is a
-// candidate, it also becomes a follower (Raft paper, section 5.2).
+// Rules 4 and 5. A node that hears from the leader of its term restarts its election timer. If the
+// node is a candidate, it also becomes a follower (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     if (s.memory.role != Role::follower) {
@@ -192,8 +193,8 @@ void RaftElection<P>::follow(State& s, const Context& ctx, NodeId leader, Effect
     Extensions::on_leader_contact(s, ctx, effects);
 }
 
-// Restarts the election timer with a random timeout, which makes split votes rare (Raft paper,
-// section 5.2).
+// Rule 5. Restarts the election timer with a random timeout, which makes split votes rare (Raft
+// paper, section 5.2).
 template <class P>
 void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& effects) {
     if (has_election_timer(s, ctx) && !Extensions::set_timer_with_backoff(s, ctx, effects)) {
@@ -211,8 +212,8 @@ bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
            Bug::removed_server_campaigns(ctx);
 }
 
-// If the election timeout elapses, a follower becomes a candidate, and a candidate starts a new
-// election (Raft paper, section 5.2).
+// Rule 2. If the election timeout elapses, a follower becomes a candidate, and a candidate starts a
+// new election (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::on_election_timeout(State& s, const Context& ctx, Effects& effects) {
     if (Extensions::handle_election_timeout(s, ctx, effects)) {
@@ -225,8 +226,8 @@ void RaftElection<P>::on_election_timeout(State& s, const Context& ctx, Effects&
 
 // --- Rules for candidates ------------------------------------------------------------------------
 
-// To start an election, a node increments its term, votes for itself, restarts its election timer
-// and sends a vote request to all other servers (Raft paper, section 5.2).
+// Rule 2. To start an election, a node increments its term, votes for itself, restarts its election
+// timer and sends a vote request to all other servers (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::become_candidate(State& s, const Context& ctx, Effects& effects,
                                        bool by_transfer) {
@@ -275,8 +276,8 @@ void RaftElection<P>::request_votes(const State& s, const Context& ctx, bool is_
     }
 }
 
-// A candidate that receives votes from a majority of the servers becomes the leader (Raft paper,
-// section 5.2).
+// Rule 4. A candidate that receives votes from a majority of the servers becomes the leader (Raft
+// paper, section 5.2).
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RequestVoteReply& m,
                          Effects& effects) {
@@ -300,8 +301,8 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Reques
 
 // --- Rules for leaders ---------------------------------------------------------------------------
 
-// A new leader immediately sends heartbeats to all servers, to prevent new elections (Raft paper,
-// section 5.2).
+// Rule 4. A new leader immediately sends heartbeats to all servers, to prevent new elections (Raft
+// paper, section 5.2).
 template <class P>
 void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effects) {
     s.memory.role = Role::leader;

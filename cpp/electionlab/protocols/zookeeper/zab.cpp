@@ -78,9 +78,10 @@ void Zab::send_notifications(State& s, const Context& ctx, Effects& effects) {
     s.memory.votes.put({ctx.self, s.memory.proposal, s.memory.round, Peer::looking});
 }
 
-// Rule 2. Handles the vote of a node that is looking for a leader. The receiver ignores a vote from
-// an earlier election round. If the vote is from a later round, the receiver joins that round. If
-// the vote is better than the receiver's own, the receiver adopts the vote and broadcasts it.
+// Rule 2. Handles the vote of a node that is looking for a leader. A vote from an earlier round
+// does not count, and the caller has already answered it. If the vote is from a later round, the
+// receiver joins that round. If the vote is better than the receiver's own, the receiver adopts the
+// vote and broadcasts it.
 void Zab::on_vote(State& s, const Context& ctx, NodeId from, const Notification& m,
                   Effects& effects) {
     if (m.round < s.memory.round) {
@@ -138,9 +139,9 @@ void Zab::decide(State& s, const Context& ctx, const Vote& vote, Epoch round, Ef
     }
 }
 
-// Rules 4 and 5. Handles a received vote. If this node already follows or leads, and the sender is
-// still looking for a leader, this node replies with the vote that won the election. If both nodes
-// are looking and the sender is in an older round, this node replies with its current vote.
+// Rules 2, 3 and 5. Handles a received vote. If this node already follows or leads, and the sender
+// is still looking for a leader, this node replies with the vote that won the election. If both
+// nodes are looking and the sender is in an older round, this node replies with its current vote.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects) {
     if (s.memory.peer != Peer::looking) {
         // The vote of a restarted leader has overtaken its Closed. An answer from the same round
@@ -548,6 +549,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& 
     effects.send(from, Ping{m.epoch, s.memory.committed});
 }
 
+// A timer ends each wait. `notification` repeats the vote (rule 4), `finalize` ends the election
+// (rule 3), and the others belong to rules 6 to 9.
 void Zab::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::notification:

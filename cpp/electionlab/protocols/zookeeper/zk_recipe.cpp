@@ -1,6 +1,7 @@
-// The rules of ZooKeeper's election recipe. The state and the options are in zk_recipe.h, and the
-// service and its sessions in services/coordination.h. In the plain recipe, `mutations.has(...)`
-// and `resigning` are false.
+// The rules of ZooKeeper's election recipe, with the numbers that they have in
+// docs/protocols/zk_recipe.md. The state and the options are in zk_recipe.h, and the service and
+// its sessions in services/coordination.h. In the plain recipe, `mutations.has(...)` and
+// `resigning` are false.
 #include "electionlab/protocols/zookeeper/zk_recipe.h"
 
 #include <algorithm>
@@ -58,8 +59,8 @@ const std::vector<Place>& in_order(const SharedList<std::string>& names) {
 
 // --- the recipe ----------------------------------------------------------------------------------
 
-// A member creates its znode, lists all znodes, and then watches one unless it leads. This function
-// sends the next of these requests, once the previous one has been answered.
+// Rules 1 to 3. A member creates its znode, lists all znodes, and then watches one unless it leads.
+// This function sends the next of these requests, once the previous one has been answered.
 void ZkRecipe::send_next_request(State& s, const Context& ctx, ClientEffects& work) {
     Memory& m = s.memory;
     if (!m.client.idle()) {
@@ -90,8 +91,7 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffe
     switch (std::exchange(s.memory.asked, Asked::nothing)) {
         case Asked::create:
             s.memory.own = m.path.substr(election.size() + 1);
-            // The member's znode now exists, so the member lists all znodes next (step 2 of
-            // ZooKeeper's election recipe).
+            // The member's znode now exists, so the member lists all znodes next (rule 2).
             s.memory.must_list = true;
             return;
         case Asked::list:
@@ -119,9 +119,9 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffe
     }
 }
 
-// Handles the list of all znodes (step 3 of ZooKeeper's election recipe). The member whose znode
-// has the lowest sequence number leads. Every other member watches either the znode just before its
-// own or the leader's znode. `names` is sorted, so the member finds its own znode by binary search.
+// Rules 2 to 4. Handles the list of all znodes. The member whose znode has the lowest sequence
+// number leads. Every other member watches either the znode just before its own or the leader's
+// znode. `names` is sorted, so the member finds its own znode by binary search.
 void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::string>& names,
                           ClientEffects& work) {
     Memory& m = s.memory;
@@ -188,13 +188,14 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     }
 }
 
+// Rule 5. Handles a change of the connection or the session, and a watch that fires.
 void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
                                ClientEffects& work) {
     Memory& m = s.memory;
     switch (h.kind) {
         case ClientEvent::Kind::opened:
-            // In each new session, the member creates a new znode (step 1 of ZooKeeper's election
-            // recipe). Incrementing `attempts` gives that znode a new name.
+            // In each new session, the member creates a new znode (rule 1). Incrementing `attempts`
+            // gives that znode a new name.
             ++m.attempts;
             return;
         // After a reconnection, list the znodes again. They may have changed in the meantime, and
