@@ -157,7 +157,7 @@ def tell_partition(name: str, seed: int) -> str:
         case [new, 5] if new <= 3 and terms[new] > terms[5]:
             return (
                 f"node {new} leads term {terms[new]}; node 5 still claims term {terms[5]}, "
-                "but it has no majority"
+                "without a majority"
             )
         case leaders:
             return f"these nodes lead: {', '.join(map(str, leaders)) or 'none'}"
@@ -174,8 +174,9 @@ def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
         paper = published[curve].quantiles_ms[0.5]
         simulated = f"over {duration(fig16.HORIZON_MS)}" if math.isinf(median) else duration(median)
         yield f"{curve + ' ms':<10} {simulated:>12} {duration(paper):>12}"
-    yield "Here, the delays of disks and links are fitted to the paper (electionlab study fig16)."
-    yield "el.sweep uses other delays by default, with which narrow ranges take much longer."
+    yield "Here, the delays of disks and links are fitted to the paper"
+    yield "(electionlab study fig16). el.sweep uses other delays by default,"
+    yield "with which narrow ranges take much longer."
 
 
 def fail_over(name: str, *, seed: int) -> Cluster:
@@ -201,7 +202,7 @@ def next_steps(out: Path) -> dict[str, list[str]]:
     """Returns shell commands for the three uses. They work in this folder and environment."""
     python, tour = program_command("python"), Path("notebooks", notebooks()[0].name)
     if tour.exists():  # in a clone
-        teach = [*jupyter_commands(), f"(in JupyterLab, open {tour})"]
+        teach = [*jupyter_commands(), f"(there, open {tour})"]
     else:
         teach = [f"{program_command('electionlab')} course {shell_path(out / 'course')}"]
     return {
