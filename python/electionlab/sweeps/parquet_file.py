@@ -16,6 +16,7 @@ import numpy as np
 
 from electionlab._util import untrusted
 from electionlab._util.files import replacing
+from electionlab._util.optional import require
 from electionlab.sweeps import tables
 from electionlab.sweeps.censoring import lower_bounds
 from electionlab.sweeps.chunks import FLAGS, Columns, concatenate_read_only
@@ -72,6 +73,7 @@ def _footer_checksum(text: bytes, result: Sweep) -> bytes:
 
 def write(result: Sweep, target: Path) -> None:
     """Writes the file. An existing one is replaced whole or not at all."""
+    require("pyarrow")
     import pyarrow as pa
     from pyarrow import parquet
 
@@ -135,6 +137,7 @@ def _row_groups(result: Sweep, *, labels_as_text: bool) -> Iterator[Columns]:
 
 def read(cls: type[Sweep], source: Path) -> Sweep:
     """Loads the file as a ``cls``, or raises a ValueError that says what is wrong with it."""
+    require("pyarrow")
     import pyarrow as pa
 
     untrusted.require_regular_file(source.stat(), source)
@@ -189,6 +192,7 @@ def _load(cls: type[Sweep], source: Path) -> Sweep:
 
 def _read_table(source: Path, file_bytes: int) -> tuple[pa.Schema, pa.Table]:
     """Returns the schema of the whole file, and the columns that are safe to load."""
+    require("pyarrow")
     import pyarrow as pa
     from pyarrow import parquet
 
