@@ -107,10 +107,12 @@ class Notebook:
     def with_seed(self, seed: int) -> Outcome:
         """Runs the notebook with another seed, without the loops that only print statistics."""
         sources = [
-            re.sub(r"\bseed=\d+", f"seed={seed}", source)
+            # A slider of seeds must offer the new default.
+            re.sub(r"\bseed=range\(.*?\)", f"seed=[{seed}]", source)
             for source, draws in zip(self.code, self.draws, strict=True)
             if draws or "def " in source or not re.search(r"^for ", source, re.M)
         ]
+        sources = [re.sub(r"\bseed=\d+", f"seed={seed}", source) for source in sources]
         return self.run(sources, self.after().variables)
 
 
