@@ -29,6 +29,7 @@ from electionlab.sweeps.leader_columns import LEADER_COLUMNS, to_id
 from electionlab.sweeps.points import Point, Work, at_text
 
 Columns = dict[str, npt.NDArray[Any]]
+Chunks = tuple[tuple[tuple[int, Columns], ...], ...]
 
 #: The columns that every result has, in addition to the requested metrics.
 FLAGS = ("measured", "censored", "violated")
@@ -178,6 +179,23 @@ def run_chunk(
             kept.add(HAD_SPLIT_BRAIN)
         table = {name: column.copy() for name, column in table.items() if name in kept}
     return table, time.perf_counter() - started
+
+
+def fill_missing_columns(chunks: Sequence[Sequence[tuple[int, Columns]]]) -> Chunks:
+    """Gives every batch the two columns that `run_chunk` keeps only for some experiments.
+
+    Such a batch has no lower bounds, and whether its trials had two leaders is unknown (NaN).
+    """
+    filled = [[(first, dict(table)) for first, table in each] for each in chunks]
+    tables = [table for each in filled for _, table in each]
+    for name, value in ((LOWER_BOUNDS, 0), (HAD_SPLIT_BRAIN, math.nan)):
+        present = [table[name] for table in tables if name in table]
+        if 0 < len(present) < len(tables):
+            kind = np.result_type(present[0], value)
+            for table in tables:
+                column = table[name] if name in table else np.full(size_of(table), value)
+                table[name] = column.astype(kind, copy=False)
+    return tuple(tuple(each) for each in filled)
 
 
 def bounded_metrics(experiment: Mapping[str, Any]) -> set[str]:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import functools
 import re
+from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 import electionlab as el
+from electionlab.sweeps import split_brain
 
 
 def rarely_fails(cluster: el.Cluster) -> dict[str, int]:
@@ -92,3 +96,34 @@ def test_chosen_metrics_keep_the_lower_bounds_that_only_one_point_needs(order: i
     assert chosen.to_frame(per="trial")["lower_bounds"].any()
     with pytest.warns(el.types.UsageWarning, match="censored|lower bound"):
         assert chosen.estimates("agreed_ms").equals(every.estimates("agreed_ms"))
+
+
+def first_agreement(cluster: el.Cluster) -> dict[str, float]:
+    cluster.run_until_leader()
+    return {"detection_ms": cluster.now, "messages": 3}
+
+
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(
+    ("other", "metric"),
+    [
+        (el.experiments.custom(first_agreement), "detection_ms"),
+        (el.experiments.custom(first_agreement), "messages"),
+        (el.experiments.watch(), "detection_ms"),
+    ],
+)
+def test_different_experiments_share_a_sweep_for_a_metric_that_both_measure(
+    other: Any, metric: str, order: int, tmp_path: Path
+) -> None:
+    experiments = [el.experiments.pause(lasting_ms=1000), other][::order]
+    run = functools.partial(
+        el.sweep, el.Raft(3), trials=30, metrics=[metric], common_random_numbers=True
+    )
+    both = run({"experiment": experiments})
+    both.to_parquet(tmp_path / "both.parquet")
+    for result in (both, el.sweeps.Sweep.read_parquet(tmp_path / "both.parquet")):
+        shares = split_brain.shares(result)
+        for point, experiment in enumerate(experiments):
+            alone = run({"experiment": [experiment]})
+            np.testing.assert_array_equal(result.column(metric, point=point), alone[metric])
+            np.testing.assert_equal(shares[point].value, split_brain.shares(alone)[0].value)
