@@ -493,3 +493,19 @@ def test_set_link_and_cut_change_the_same_directions(both_ways: Any) -> None:
     lossy = el.actions.set_link(el.Link(loss_probability=1), 3, 1, **both_ways)
     assert lost(lossy) == lost(el.actions.cut(3, 1, **both_ways))
     assert ((1, 3) in lost(lossy)) == bool(both_ways)
+
+
+@pytest.mark.parametrize("protocol", [el.ZkRecipe, el.ZkLock])
+def test_a_member_without_its_disk_does_not_adopt_the_znode_of_its_old_session(
+    protocol: type,
+) -> None:
+    cluster = el.Cluster(protocol(3), initial_leader=1, seed=1)
+    cluster.crash(1)
+    cluster.restart(1, lose_disk=True)
+    cluster.run(until=20)
+    cluster.isolate(1)
+    cluster.run(until=60)
+    cluster.heal()
+    cluster.run(until=60_000)
+    assert cluster.agreed
+    assert cluster.metrics["split_brain_ms"] == 0

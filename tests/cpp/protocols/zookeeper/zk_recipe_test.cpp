@@ -61,7 +61,7 @@ struct Member : Machine<ZkRecipe> {
     bool silent() { return effects.sends().empty(); }
 };
 
-const std::string own = "2.1.1-n_0000000005";
+const std::string own = "2.7.1-n_0000000005";
 
 }  // namespace
 
@@ -69,7 +69,7 @@ TEST_CASE("zk_recipe: a member makes a sequential ephemeral znode with its guid,
           "[zk_recipe]") {
     Member m;
     const Create create = m.asked<Create>();
-    CHECK(create.path == "/election/2.1.1-n_");
+    CHECK(create.path == "/election/2.7.1-n_");
     CHECK(create.ephemeral);
     CHECK(create.sequential);
     m.created(own);
@@ -148,16 +148,16 @@ TEST_CASE("zk_recipe: a create whose reply is lost is found again by its guid",
     m.receive(4, Connected{7, 1, 2});
     m.asked<GetChildren>();  // it lists the znodes before it creates another
     // The first two znodes have this node's id, but other guids.
-    m.listed({"2.0.9-n_0000000001", "2.1.10-n_0000000002", own});
+    m.listed({"2.0.9-n_0000000001", "2.7.10-n_0000000002", own});
     CHECK(m.state.memory.own == own);
-    CHECK(m.asked<Exists>().path == "/election/2.1.10-n_0000000002");
+    CHECK(m.asked<Exists>().path == "/election/2.7.10-n_0000000002");
     CHECK(m.view().leader == no_node);  // the smallest znode is from its earlier start
 
     Member lost;
     lost.expire(ZkRecipe::Timer::silence);
     lost.receive(4, Connected{7, 1, 2});
     lost.listed({"1.1.1-n_0000000003"});  // the request was lost, not the reply
-    CHECK(lost.asked<Create>().path == "/election/2.1.1-n_");
+    CHECK(lost.asked<Create>().path == "/election/2.7.1-n_");
 
     ZkRecipeOptions options;
     options.protected_create = false;
@@ -189,7 +189,7 @@ TEST_CASE("zk_recipe: with step_down_on_disconnect, a disconnected leader stops 
         CHECK_FALSE(m.view().leads());
         CHECK(m.asked<Connect>().session == 0);
         m.receive(4, Connected{9, 1, m.state.memory.client.connection});
-        CHECK(m.asked<Create>().path == "/election/2.1.2-n_");  // a new guid for a new session
+        CHECK(m.asked<Create>().path == "/election/2.9.2-n_");  // a new guid for a new session
     }
 }
 
@@ -203,7 +203,7 @@ TEST_CASE("zk_recipe: a restarted member opens a new session with a new guid",
     CHECK(m.asked<Connect>() == Connect{0, 2, 1, 0, {}});
     CHECK_FALSE(m.view().leads());
     m.receive(4, Connected{9, 2, 1});
-    CHECK(m.asked<Create>().path == "/election/2.2.1-n_");
+    CHECK(m.asked<Create>().path == "/election/2.9.1-n_");
 }
 
 TEST_CASE("zk_recipe: a resigning leader stops before its znode is deleted, and rejoins at the end",
@@ -215,7 +215,7 @@ TEST_CASE("zk_recipe: a resigning leader stops before its znode is deleted, and 
     CHECK_FALSE(m.view().leads());
     CHECK(m.asked<Delete>().path == "/election/" + own);
     m.receive(4, m.reply());
-    CHECK(m.asked<Create>().path == "/election/2.1.2-n_");
+    CHECK(m.asked<Create>().path == "/election/2.7.2-n_");
 
     Member busy;
     busy.created(own);
