@@ -70,9 +70,9 @@ struct RunMetrics {
     std::int64_t candidacies = 0;
     std::int64_t epochs_with_candidates = 0;  ///< the number of epochs that had a candidate
     std::int64_t epochs_won = 0;  ///< the number of epochs that had both a candidate and a leader
-    /// The number of failed elections. An epoch counts as failed if it had a candidate but no
-    /// leader, and some node then ran for election in a later epoch. It stays 0 unless the protocol
-    /// declares `About::votes_can_split`.
+    /// The number of epochs that had several candidates but no leader. An epoch counts once a node
+    /// has run for election in a later one. It stays 0 unless the protocol declares
+    /// `About::votes_can_split`.
     std::int64_t split_votes = 0;
 };
 

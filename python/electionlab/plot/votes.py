@@ -68,9 +68,6 @@ def plot_votes(
     - *abandoned*: its candidates gave up for another reason, such as finding a leader.
     - *still open*: the run ends before the election does.
 
-    The metric ``split_votes`` is wider than *split*, because it counts a term of Raft without a
-    winner whatever the reason.
-
     A long run shows its first and last elections and prefers those with a winner or with
     acceptances. A line counts the others by outcome. The election that ``initial_leader`` presumes
     is drawn only if there is no other.

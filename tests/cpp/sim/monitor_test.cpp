@@ -223,6 +223,7 @@ TEST_CASE("metrics: a term that is won after a later term began is not a split v
     ManualMonitor t(5);
     t.all_start();
     t.set_view(10, 1, Role::candidate, no_node, 1);
+    t.set_view(11, 2, Role::candidate, no_node, 1);
     t.set_view(20, 2, Role::candidate, no_node, 2);
     CHECK(t.monitor.metrics().split_votes == 1);  // for now
     t.set_view(21, 1, Role::leader, 1, 1);
@@ -236,12 +237,13 @@ TEST_CASE("metrics: a term that is won after a later term began is not a split v
 
 TEST_CASE("metrics: failed candidacies in a minority do not hide the majority's elections",
           "[sim][metrics]") {
-    // Node 5 is cut off and runs in terms 2, 3 and 4. The others then lose their leader of term 1,
-    // and elect leaders in terms 2 and 3. Each term must be counted once.
+    // Nodes 4 and 5 are cut off and run in terms 2, 3 and 4. The others then lose their leader of
+    // term 1, and elect leaders in terms 2 and 3. Each term must be counted once.
     ManualMonitor t(5);
     t.all_start();
     t.set_view(5, 1, Role::leader, 1, 1);
     for (const Epoch term : {2, 3, 4}) {
+        t.set_view(10 * term, 4, Role::candidate, no_node, term);
         t.set_view(10 * term, 5, Role::candidate, no_node, term);
     }
     CHECK(t.monitor.metrics().epochs_with_candidates == 3);
@@ -258,7 +260,7 @@ TEST_CASE("metrics: failed candidacies in a minority do not hide the majority's 
     CHECK(t.monitor.metrics().epochs_with_candidates == 3);
     CHECK(t.monitor.metrics().epochs_won == 2);
     CHECK(t.monitor.metrics().split_votes == 0);
-    CHECK(t.monitor.metrics().candidacies == 5);
+    CHECK(t.monitor.metrics().candidacies == 8);
 }
 
 TEST_CASE("metrics: an older epoch whose first candidate comes late is still counted",
@@ -270,6 +272,8 @@ TEST_CASE("metrics: an older epoch whose first candidate comes late is still cou
     t.set_view(10, 2, Role::candidate, no_node, 7);
     t.set_view(20, 1, Role::candidate, no_node, 4);
     CHECK(t.monitor.metrics().epochs_with_candidates == 2);
+    CHECK(t.monitor.metrics().split_votes == 0);  // it has no rival yet
+    t.set_view(25, 3, Role::candidate, no_node, 4);
     CHECK(t.monitor.metrics().split_votes == 1);
     t.set_view(30, 1, Role::leader, 1, 4);
     CHECK(t.monitor.metrics().epochs_won == 1);
@@ -287,14 +291,16 @@ TEST_CASE("metrics: hundreds of thousands of epochs are counted, in bounded memo
     const Epoch last = 300'000;
     for (Epoch term = 1; term <= last; ++term) {
         t.set_view(term, 1, Role::candidate, no_node, term);
-        if (term % 3 == 0) {
+        if (term % 3 == 1) {
+            t.set_view(term, 2, Role::candidate, no_node, term);
+        } else if (term % 3 == 0) {
             t.set_view(term, 1, Role::leader, 1, term);
             t.set_view(term, 1, Role::follower, no_node, term);
         }
     }
     CHECK(t.monitor.metrics().epochs_with_candidates == last);
     CHECK(t.monitor.metrics().epochs_won == last / 3);
-    CHECK(t.monitor.metrics().split_votes == last - last / 3);
+    CHECK(t.monitor.metrics().split_votes == last / 3);
     CHECK(t.monitor.epochs_kept() <= Monitor::max_epochs_kept);
     t.set_view(last, 2, Role::candidate, no_node, last - 1);  // a recent epoch is still on record
     CHECK(t.monitor.metrics().epochs_with_candidates == last);

@@ -154,3 +154,15 @@ def test_with_the_default_pace_a_paused_leader_usually_writes_late(kind: Any) ->
         cluster.run_for(2000)
         fenced += cluster.resource["refused"] > 0
     assert fenced >= 24
+
+
+def test_a_lone_candidate_splits_no_vote_even_if_it_repeats_a_term() -> None:
+    cluster = el.Cluster(el.Raft(3), initial_leader=1, seed=1)
+    cluster.crash(1)
+    cluster.crash(2)
+    cluster.run_for(3000)
+    cluster.crash(3)
+    cluster.restart(3, lose_disk=True)
+    cluster.run_for(3000)
+    assert cluster.metrics["candidacies"] > cluster.metrics["epochs_with_candidates"] > 5
+    assert cluster.metrics["split_votes"] == 0
