@@ -34,10 +34,8 @@ def _checked(name: str, time: Any) -> Delay:
 
 
 def one_way_delay(setting: str, time: Any, jitter: Any = None, place: str = "") -> Any:
-    """Validates a value of "one_way_delay_ms" or "round_trip_ms", and returns the one-way delay."""
+    """Returns the one-way delay of a round trip, or of either kind of delay with jitter."""
     delay, is_one_way = _checked(setting + place, time), setting == "one_way_delay_ms"
-    if jitter is None and is_one_way:
-        return time
     if jitter is None and not isinstance(time, (Delay, Mapping)):
         return time / 2 if is_real(time) else [end / 2 for end in time]
     from electionlab.model.survival import one_way_of, shifted  # It imports NumPy.
@@ -87,9 +85,9 @@ def names_in(table: DelayTable) -> dict[Label, str]:
 
 
 def link_delays(
-    setting: str, table: DelayTable, regions: Mapping[Label, Label] | None, jitter: Any
-) -> dict[tuple[tuple[Label, ...], tuple[Label, ...]], Any]:
-    """Returns the one-way delay from the nodes of each region to those of each region."""
+    setting: str, table: DelayTable, regions: Mapping[Label, Label] | None
+) -> dict[tuple[tuple[Label, ...], tuple[Label, ...]], tuple[Any, str]]:
+    """Returns the cell and its place, from the nodes of each region to those of each region."""
     names = list(names_in(table))
     regions = {name: name for name in names} if regions is None else regions
     for node, region in regions.items():
@@ -110,5 +108,5 @@ def link_delays(
                 f"{setting}{place}: is missing, so the nodes {sender!r} and {receiver!r} "
                 f"have no delay in either direction; the table names {names}"
             )
-        delays[tuple(nodes[a]), tuple(nodes[b])] = one_way_delay(setting, time, jitter, place)
+        delays[tuple(nodes[a]), tuple(nodes[b])] = time, place
     return delays

@@ -95,3 +95,32 @@ def test_sweep_files_and_options_describe_the_same_links(tmp_path: Path) -> None
 def test_a_bad_link_option_is_named(text: str) -> None:
     with pytest.raises(ValueError, match=r"--link.*must be"):
         with_links(el.Network(), [text])
+
+
+@pytest.mark.parametrize(
+    ("delay", "in_order"),
+    [
+        (el.delays.empirical([5, 6, 400]), True),
+        (el.delays.histogram({8: 50, 400: 100}), True),
+        (el.delays.percentiles({50: 8, 80: 400}), True),
+        (el.delays.lognormal(50, 2), False),
+    ],
+)
+def test_only_measured_delays_keep_the_order_however_they_are_given(
+    delay: object, in_order: bool
+) -> None:
+    def keeps_order(**settings: object) -> bool:
+        bully = el.Bully(2, leader_timeout_ms=10**6)
+        cluster = el.Cluster(bully, network=el.Network(**settings), initial_leader=2, seed=1)
+        cluster.run_for(5000)
+        return cluster.trace.messages().delivered_ms.dropna().is_monotonic_increasing
+
+    for settings in (
+        {"one_way_delay_ms": delay},
+        {"round_trip_ms": delay},
+        {"round_trip_ms": {1: {2: delay}}},
+        {"round_trip_ms": 10, "jitter_ms": delay},
+        {"links": {(2, 1): el.Link(one_way_delay_ms=delay)}},
+    ):
+        assert keeps_order(**settings) == in_order, settings
+        assert not keeps_order(**settings, fifo=False), settings

@@ -192,3 +192,11 @@ def test_the_defaults_of_etcd_are_shown_to_be_safe_between_regions() -> None:
     bench = runpy.run_path(str(ROOT / "bench/accuracy/tradeoff_choice.py"))
     etcd = el.presets["etcd"].make(bench["REGIONS"])
     assert bound(etcd, network=bench["regions"](0.001)) < 0.1
+
+
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_the_clock_with_the_most_drift_decides_whether_a_deadline_can_be_missed() -> None:
+    # Node 2's shortest timeout lasts 60 / 1.15 = 52 ms, and heartbeats arrive up to 55 ms apart.
+    raft = el.Raft(3, election_timeout_ms=(60, 120), heartbeat_interval_ms=50)
+    machines = {1: el.Machine(clock_drift_ppm=10), 2: el.Machine(clock_drift_ppm=150_000)}
+    assert el.sweeps.spurious_elections(raft, machines=machines, count_events=0).high > 0

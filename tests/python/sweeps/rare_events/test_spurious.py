@@ -348,8 +348,10 @@ def test_a_sweep_of_the_warm_up_may_begin_at_zero() -> None:
 @pytest.mark.slow
 def test_a_rate_names_both_loss_and_delays_and_that_messages_overtake() -> None:
     ring, tail = el.Ring(5), el.delays.percentiles({50: 3, 90: 20, 99: 250})
-    both = spurious_elections(ring, el.Network(round_trip_ms=tail, loss_probability=0.005), seed=1)
-    late = spurious_elections(ring, el.Network(round_trip_ms=tail), seed=1)
+    both = spurious_elections(
+        ring, el.Network(round_trip_ms=tail, loss_probability=0.005, fifo=False), seed=1
+    )
+    late = spurious_elections(ring, el.Network(round_trip_ms=tail, fifo=False), seed=1)
     assert (both.largest_cause, late.largest_cause) == ("loss and delays", "delays")
     assert any("fifo=True" in note for note in late.notes)
 
