@@ -102,6 +102,7 @@ Value describe_value(const CatalogEntry& entry) {
                        {"majority", d.about.majority},
                        {"votes_can_split", d.about.votes_can_split},
                        {"fails_over", d.about.fails_over},
+                       {"failover_hint", d.about.failover_hint},
                        {"loose_epochs", d.about.loose_epochs},
                        {"max_nodes", d.about.max_nodes},
                        {"messages", kinds_value(d.messages)},

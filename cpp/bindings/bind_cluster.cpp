@@ -225,6 +225,7 @@ void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* m
 }  // namespace
 
 void bind_cluster(py::module_& m) {
+    m.attr("manual_delay_ms") = manual_delay.to_ms();
     py::class_<Cluster, Holder<Cluster>> cluster(
         m, "Cluster", py::custom_type_setup(report_references<Cluster>),
         "A simulated cluster of any protocol. The class electionlab.Cluster adds "
@@ -527,6 +528,11 @@ void bind_cluster(py::module_& m) {
         .def(
             "_time_limit_ms", [](const Cluster& c) { return c.time_limit().to_ms(); },
             "The default limit of a wait that begins now.")
+        .def(
+            "_shortest_wait_ms", [](const Cluster& c) { return c.shortest_wait().to_ms(); },
+            "The time after which a wait for a leader may give up.")
+        .def("_seems_hopeless", &Cluster::seems_hopeless,
+             "Whether no election can succeed, no action is pending, and no bug is planted.")
         .def(
             "_run_until_settled",
             [](Cluster& c, double within_ms, const py::function& advance) {

@@ -100,7 +100,8 @@ struct Metrics : RunMetrics {
 
 /// How to wait for a leader, as in `run_until_leader({.agreed = true})`.
 struct Wait {
-    /// The longest wait. By default, it follows from the protocol's time scale.
+    /// The longest wait. By default, it follows from the protocol's time scale, but the wait ends
+    /// after a few failed elections if no leader is possible and no action is pending.
     std::optional<Duration> within{};
     /// Whether the live members must also follow the leader.
     bool agreed = false;

@@ -158,6 +158,7 @@ def protocols_stub(module: ModuleType) -> str:
         "OptionsByNode = Mapping[Any, Mapping[str, Any]]",
         "def given_options(options: Mapping[str, Any]) -> dict[str, Any]: ...",
         "def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...",
+        "def elects_only_once(protocol: Any) -> str: ...",
         "def own_policy(protocol: Any) -> TimeoutPolicy | None: ...",
         "def with_named_policy(options: Mapping[str, Any]) -> dict[str, Any]: ...",
         "def class_named(name: str) -> type[Protocol] | None: ...",

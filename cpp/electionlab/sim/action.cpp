@@ -394,7 +394,7 @@ EL_SMALL void require_meaning(ActionKind kind, const ActionScope& scope) {
         why += " declares no detection_timer, by which a member notices a lost leader";
     }
     if (!about.fails_over) {
-        why += ", because it elects only once";
+        why.append(", because it elects only once").append(about.failover_hint);
         if (!resigns && std::ranges::count(description_of(scope).options, "initiators",
                                            &OptionInfo::name) > 0) {
             why += "; to choose who starts that election, give the protocol initiators=[...]";

@@ -78,6 +78,13 @@ class Cluster {
 
     /// The default limit of a wait that begins now (see waits.h).
     [[nodiscard]] virtual Duration time_limit() const = 0;
+    /// The time from now until the scheduled faults have ended and a few elections could be held.
+    /// A wait for a leader that has no limit of its own then asks `seems_hopeless`.
+    [[nodiscard]] virtual Duration shortest_wait() const = 0;
+    /// Whether no election can succeed, no action is pending, and no bug is planted. That is no
+    /// proof, because a late vote may still elect a node. So a wait gives up only if a fork finds
+    /// no leader within `time_limit` either.
+    [[nodiscard]] virtual bool seems_hopeless() = 0;
     /// Runs until the cluster has settled (see waits.h) with a success or without a chance of one,
     /// but at most until `end`. Returns whether it has. `advance` must run the cluster up to a
     /// time, and may return false to give up.

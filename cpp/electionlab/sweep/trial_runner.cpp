@@ -58,7 +58,7 @@ EL_HOT bool is_unable(const Simulation& simulation, const Action& action) {
         return false;
     }
     const NodeId node = action.target == Target::leader ? simulation.leader() : action.node;
-    return node != no_node && simulation.why_unable(action.kind, node) != nullptr;
+    return node != no_node && !simulation.why_unable(action.kind, node).empty();
 }
 
 // Returns the partition of a moment with a `leader_side`. Services are on the other side, and a
@@ -131,6 +131,8 @@ EL_SMALL Duration span_of_faults(const Experiment& experiment, const SimulationC
 // These masks follow the order of `trial_totals`.
 constexpr std::uint16_t all_totals = (1 << std::size(trial_totals)) - 1;
 constexpr std::uint16_t all_but_commits = all_totals >> 1;
+constexpr std::uint16_t split_votes_bit =
+    1 << (std::ranges::find(trial_totals, "split_votes") - trial_totals);
 
 EL_HOT std::uint16_t growing_times(const Monitor& monitor) {
     return static_cast<std::uint16_t>(int{monitor.acting().empty()} |
@@ -535,7 +537,11 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
                 return false;
             }
         } else if (!chooses_value_) {
-            lower_bounds_ = monitor.agreed() ? growing_times(monitor) : all_but_commits;
+            // An election ends its split votes, although the followers have yet to hear of it.
+            lower_bounds_ = monitor.agreed() ? growing_times(monitor)
+                            : experiment_->until == Until::elected
+                                ? all_but_commits & ~split_votes_bit
+                                : all_but_commits;
         }
     }
     simulation_.settle();

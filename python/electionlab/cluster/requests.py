@@ -47,7 +47,8 @@ def request(
         raise ValueError(
             f"{method}: {type(protocol).__name__} chooses a single value, which a proposer must "
             f"have from the start. Run protocol.replace(values={ {first: 'x'} }, "
-            f"proposers={[first]}), and let that node propose with start_election({first!r})"
+            f"proposers={[first]}), and let that node propose with start_election({first!r}). "
+            "Proposers also start by themselves, unless you give a long propose_after_ms"
         )
     if name not in known:
         able = [cls.__name__ for cls in PROTOCOLS.values() if name in _command_names(cls.about)]

@@ -46,6 +46,7 @@ class Protocol:
 OptionsByNode = Mapping[Any, Mapping[str, Any]]
 def given_options(options: Mapping[str, Any]) -> dict[str, Any]: ...
 def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...
+def elects_only_once(protocol: Any) -> str: ...
 def own_policy(protocol: Any) -> TimeoutPolicy | None: ...
 def with_named_policy(options: Mapping[str, Any]) -> dict[str, Any]: ...
 def class_named(name: str) -> type[Protocol] | None: ...
@@ -1098,7 +1099,7 @@ class EtcdRecipe(Protocol):
 class Paxos(Protocol):
     """Paxos, single decree.
 
-    A node that wants to decide needs a majority twice: for a promise, and for a value.
+    A node that wants to decide needs a majority twice: for a promise, and for a value. Only MultiPaxos replaces a failed leader.
 
     >>> import electionlab as el
     >>> cluster = el.Cluster(el.Paxos(nodes=5), seed=7)
@@ -1122,7 +1123,7 @@ class Paxos(Protocol):
 
     Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
     Cost: 4(n-1) messages with one proposer, and n-1 to tell all.
-    Weaknesses: duelling proposers may never finish; it chooses once, and nobody replaces the node that was chosen.
+    Weaknesses: duelling proposers may never finish; it chooses once, so it takes MultiPaxos (multi_paxos) to replace a failed leader.
 
     Other Parameters:
         round_timeout_ms: How long a proposer waits for answers from a quorum before it retries;

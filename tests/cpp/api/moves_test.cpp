@@ -188,4 +188,16 @@ TEST_CASE("moves: a renamed copy of a protocol gives the same trials", "[moves]"
     }
 }
 
+TEST_CASE("api: a wait without a quorum ends early, unless a restart is pending", "[api]") {
+    el::Cluster cluster(el::Raft(3), {.initial_leader = 1});
+    cluster.act(el::crash(1));
+    cluster.act(el::crash(2));
+    CHECK(cluster.run_until_leader() == no_node);
+    CHECK(cluster.run_until_new_leader() == no_node);
+    CHECK(cluster.now().to_ms() < 2000);
+    CHECK(cluster.metrics().candidacies >= 4);
+    cluster.act(el::at(el::ms(30'000), el::restart(2)));
+    CHECK(cluster.run_until_new_leader() != no_node);
+}
+
 }  // namespace moves_test

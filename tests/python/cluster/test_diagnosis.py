@@ -307,3 +307,14 @@ def test_a_title_dates_the_loss_of_a_service_after_another_crash(protocol: Any) 
     cluster.crash(4)
     cluster.run_for(10)
     assert "in the end" in headline(cluster.trace, 0, cluster.now)
+
+
+@pytest.mark.parametrize("name", ["double-vote", "bully-late-answers", "paxos-own-value"])
+def test_the_held_messages_of_a_counterexample_are_no_slow_links(name: str) -> None:
+    exhibit = el.museum.EXHIBITS[name]
+    cluster = exhibit.check(exhibit.broken).counterexample.cluster()
+    if name == "paxos-own-value":
+        assert all(ballot in cluster.diagnosis.summary for ballot in ("1.1", "1.3"))
+    for event in range(cluster.event_count + 1):
+        cluster.seek(event)
+        assert cluster.diagnosis.cause != "slow_links"

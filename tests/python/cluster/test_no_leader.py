@@ -238,8 +238,9 @@ def test_the_default_wait_is_long_enough_for_a_slow_protocol() -> None:
 def test_the_default_wait_is_ten_settling_times_in_whole_minutes(
     longest_ms: int, waits_ms: int
 ) -> None:
-    cluster = el.Cluster(el.Raft(2, election_timeout_ms=(150, longest_ms)), seed=1)
-    cluster.isolate(1)
+    cluster = el.Cluster(
+        el.Raft(2, election_timeout_ms=(150, longest_ms)), seed=1, initial_leader=1
+    )
     assert f"within {waits_ms} ms" in str(cluster.run_until_new_leader())
     assert cluster.now == waits_ms
 
@@ -250,3 +251,10 @@ def test_a_protocol_that_elects_once_says_so_after_its_leader_is_lost(protocol: 
     cluster.crash(cluster.run_until_leader(agreed=True))
     assert "elects only once" in cluster.run_until_new_leader().reason
     assert "elects only once" in cluster.run_until_leader().reason
+
+
+def test_a_wait_that_runs_out_of_time_does_not_blame_earlier_events() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run(until=10_000)
+    cluster.crash("leader")
+    assert "1 ms" in cluster.run_until_leader(1, max_events=1000).reason

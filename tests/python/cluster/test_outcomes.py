@@ -104,3 +104,13 @@ def test_a_failover_and_a_trial_have_the_same_names_and_values() -> None:
     only_in_trials = {"from_ms", "old_leader", "committed_ms", "measured", "censored", "violated"}
     known = {*cluster.metrics, *vars(cluster.failovers[0]), "event_count"}
     assert set(trials.metrics) - known == {*only_in_trials, "lower_bounds"}
+
+
+def test_a_printed_node_shows_its_fields() -> None:
+    assert "voted_for" in str(el.Cluster(el.Raft(3), seed=1, initial_leader=1).node(1))
+
+
+def test_flood_max_shows_no_round_after_its_last() -> None:
+    cluster = el.Cluster(el.FloodMax(5), seed=7)
+    cluster.run(until=100)
+    assert {each["name"]: each["text"] for each in cluster._shown(1)["values"]}["round"] == "2 of 2"

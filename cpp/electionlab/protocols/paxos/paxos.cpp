@@ -334,17 +334,19 @@ About Paxos::about() {
             "crash faults, durable promises and acceptances; timing matters only for liveness",
         .cost = "4(n-1) messages with one proposer, and n-1 to tell all",
         .weaknesses =
-            "duelling proposers may never finish; it chooses once, and nobody "
-            "replaces the node that was chosen",
+            "duelling proposers may never finish; it chooses once, so it takes MultiPaxos "
+            "(multi_paxos) to replace a failed leader",
         .epochs = true,
         .fails_over = false,
+        .failover_hint = " (MultiPaxos replaces a failed leader)",
         .max_nodes = max_ballot_nodes,
         .epoch_word = "ballot",
         .candidate_word = "proposer",
         .ballot_base = ballots_per_round,
         .family = "paxos",
         .summary =
-            "A node that wants to decide needs a majority twice: for a promise, and for a value."};
+            "A node that wants to decide needs a majority twice: for a promise, and for a value. "
+            "Only MultiPaxos replaces a failed leader."};
 }
 
 EL_SMALL Facts Paxos::facts(const Options& options, NodeId nodes) {

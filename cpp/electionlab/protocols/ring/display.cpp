@@ -64,8 +64,15 @@ const Display& itai_rodeh_display() {
 const Display& flood_max_display() {
     static const Display display{
         .labels = {{"Greatest", Sign::ask, "{id}"}},
-        .values = {{"greatest", "{memory.greatest}", "memory.round"},
-                   {"round", "{memory.round} of {memory.rounds}", "memory.round"}}};
+        .values = {{"greatest", "{memory.greatest}", "memory.round"}},
+        .compute = [](ShownNode& node) {
+            const ShownField round = node.state["memory.round"], last = node.state["memory.rounds"];
+            if (node.is_up() && round) {
+                // A node that has decided has counted past its last round.
+                node.add("round", (round.number() > last.number() ? last : round).text() + " of " +
+                                      last.text());
+            }
+        }};
     return display;
 }
 
