@@ -109,6 +109,11 @@ def draw_strip(
     Returns a note for the caption that says so.
     """
     name, y = names_of(samples)[0], lanes.y(node)
+    # The text of a crashed service would cover the word "crashed".
+    samples = [
+        Sample(s.start_ms, s.end_ms, []) if lanes.role(node, s.start_ms) == "down" else s
+        for s in samples
+    ]
     shades, what = [], ""
     for sample in samples:
         for value in sample.values[:1]:

@@ -479,3 +479,12 @@ def test_a_title_speaks_of_a_service_only_as_its_lane_does(crashed: int, clause:
     cluster.crash(crashed)  # the session of node 3 expires, but only the leader's is drawn
     cluster.run(until=600)
     assert clause in cluster.trace.plot_timeouts().get_title("left")
+
+
+def test_a_split_vote_in_the_majority_is_split_although_a_cut_off_node_runs_too() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, network=el.Network(one_way_delay_ms=5))
+    cluster.partition([1, 2], [3, 4, 5])
+    for node in (1, 3, 4):
+        cluster.start_election(node)
+    cluster.run(until=50)
+    assert "split" in cluster.trace.plot_votes().get_title("left")

@@ -1,0 +1,125 @@
+"""The plain picture of a long fault has no block of arrows, and accounts for what it leaves out."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import matplotlib.pyplot as plt
+import numpy as np
+import pytest
+from matplotlib.axes import Axes
+
+import electionlab as el
+from electionlab.plot.style import digits
+from electionlab.plot.titles import headline
+from electionlab.protocols import PROTOCOLS
+
+
+@pytest.fixture(autouse=True)
+def close_figures() -> Iterator[None]:
+    yield
+    plt.close("all")
+
+
+def arrows(ax: Axes) -> Any:
+    """Returns the time and the height at which each arrow begins."""
+    lines = [c for c in ax.collections if str(c.get_gid()).startswith("message-lines")]
+    return np.array([segment[0] for c in lines for segment in c.get_segments()])
+
+
+def most_sendings_in_thirty_pixels(ax: Axes) -> int:
+    starts = np.unique(np.c_[arrows(ax)[:, 0], arrows(ax)[:, 1].round()], axis=0)
+    cells = np.c_[ax.transData.transform(starts)[:, 0] // 30, starts[:, 1]]
+    return int(np.unique(cells, axis=0, return_counts=True)[1].max())
+
+
+def left_out(ax: Axes) -> int:
+    found = re.search(
+        r"([\d,]+) (routine )?messages", " ".join(text.get_text() for text in ax.texts)
+    )
+    return int(found[1].replace(",", "")) if found else 0
+
+
+def long_fault(name: str, fault: str, nodes: int = 5) -> el.Cluster:
+    cluster = el.Cluster(PROTOCOLS[name](nodes), seed=1)
+    leader = cluster.run_until_leader(agreed=True).node
+    minority = [node for node in cluster.members if node != leader][: nodes // 2]
+    if fault == "outage":
+        for node in cluster.labels[nodes:] or [leader, *minority]:
+            cluster.crash(node, restart_after_ms=10_000)
+    else:
+        cluster.isolate(leader if fault == "leader cut off" else minority)
+        cluster.at(cluster.now + 10_000, el.actions.heal())
+    cluster.run_for(12_000)
+    return cluster
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["outage", "leader cut off", "minority cut off"])
+@pytest.mark.parametrize(
+    "name", ["bully", "ring", "raft", "multi_paxos", "zab", "zk_recipe", "lease"]
+)
+def test_a_long_fault_is_no_block_and_each_message_is_drawn_or_counted(
+    name: str, fault: str
+) -> None:
+    trace = long_fault(name, fault).trace
+    ax = trace.plot()
+    assert most_sendings_in_thirty_pixels(ax) <= 15
+    assert len(arrows(ax)) + left_out(ax) == len(trace.messages())
+
+
+@pytest.mark.parametrize(("fault", "nodes"), [("outage", 3), ("minority cut off", 5)])
+def test_the_first_failed_term_is_drawn_and_the_hidden_ones_are_counted(
+    fault: str, nodes: int
+) -> None:
+    trace = long_fault("raft", fault, nodes).trace
+    ax = trace.plot()
+    begun = trace.votes().groupby("epoch").time_ms.min()
+    hidden = [term for term, at in begun.items() if abs(arrows(ax)[:, 0] - at).min() > 1e-3]
+    assert hidden[0] == 3
+    (label,) = [text for text in ax.texts if text.get_gid() == "subject-left-out"]
+    assert int(label.get_text().split()[0]) == len(hidden) > 30
+    assert begun[hidden[0]] < label.get_position()[0] < begun[hidden[-1]]
+
+
+def test_a_window_with_room_shows_every_message() -> None:
+    trace = long_fault("raft", "minority cut off").trace
+    ax = trace.plot(start_ms=4000, end_ms=5000)
+    assert (arrows(ax)[:, 0] >= 4000).sum() == trace.messages().sent_ms.between(4000, 5000).sum()
+
+
+@pytest.mark.slow
+def test_elections_that_overlap_on_slow_links_are_no_block() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=2, network=el.Network(one_way_delay_ms=200))
+    cluster.run_for(20_000)
+    assert 20 < len(arrows(cluster.trace.plot())) < 100
+
+
+@pytest.mark.slow
+def test_a_crowded_election_of_a_large_cluster_shows_the_messages_of_its_winner() -> None:
+    cluster = el.Cluster(el.Bully(40), seed=1)
+    cluster.run_for(40)
+    own = cluster.trace.messages().query("sender == 40 or receiver == 40")
+    assert len(arrows(cluster.trace.plot())) == len(own)
+
+
+@pytest.mark.parametrize("name", ["raft", "multi_paxos", "zab", "zk_recipe", "lease", "bully"])
+@pytest.mark.parametrize(("fault", "repair"), [("crash", "restart"), ("pause", "resume")])
+def test_a_title_names_only_the_recovery_that_brings_the_quorum_back(
+    name: str, fault: str, repair: str
+) -> None:
+    cluster = el.Cluster(PROTOCOLS[name](5), seed=1, initial_leader=5)
+    cluster.run_for(123)
+    for node in cluster.labels:
+        getattr(cluster, fault)(node)
+    repairs = []
+    for node in (1, *cluster.labels[5:], 2, 3):
+        if cluster.diagnosis.state == "impossible":
+            cluster.run_for(1000)
+            getattr(cluster, repair)(node)
+            repairs.append(cluster.now)
+    assert cluster.run_until_leader(agreed=True)
+    title = headline(cluster.trace, 0, cluster.now)
+    assert re.findall(r"at ([\d,]+) ms", title) == ["123", digits(repairs[-1])], title
