@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import ast
+import contextlib
 import html
 import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.text import aligned, html_table, significant
+from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.sweeps import split_brain
 from electionlab.sweeps.chunks import FLAGS, HAD_SPLIT_BRAIN, LOWER_BOUNDS, Columns
 from electionlab.sweeps.estimates import Estimate, split_unit
@@ -16,6 +19,7 @@ from electionlab.sweeps.points import (
     changing_options,
     fault_length_ms,
     plain_value,
+    ring_order_of,
     shown,
     votes_can_split,
 )
@@ -24,6 +28,11 @@ if TYPE_CHECKING:
     import pandas as pd
 
     from electionlab.sweeps.result import Sweep
+
+RING_COST = (
+    "A ring of n nodes costs more than 2n, because several start at once and any "
+    "acknowledgements count too."
+)
 
 
 # --- text and HTML --------------------------------------------------------------------------------
@@ -49,11 +58,13 @@ def _printed_rows(
     """Returns the printed rows, with the heading first, and the notes below them."""
     if metric is not None:
         result._check_numeric(metric)
-    columns = [[n, *(shown(p.values[n], n) for p in result.points)] for n in result.parameters]
+    columns = [[n, *(shown(v, n) for v in _swept_values(result, n))] for n in result.parameters]
     columns += unswept_columns(result)
     columns += _printed_counts(result)
     notes = [note] if (note := _timeouts_note(result)) else []
-    for name in result._default_metrics() if metric is None else [metric]:
+    metrics = result._default_metrics() if metric is None else [metric]
+    notes += _protocol_notes(result, metrics)
+    for name in metrics:
         chosen = [statistic] if statistic else _usual_statistics(result, name, metric)
         found, warning = _estimate_points(result, name, chosen, warns_of=chosen[0])
         for label, figures in found.items():
@@ -109,6 +120,18 @@ def _timeouts_note(result: Sweep) -> str:
     """Returns `Sweep._timeouts_text` with its remedy, for a table."""
     said = result._timeouts_text().capitalize()
     return said and f"{said}. el.studies.comparable gives all protocols the same."
+
+
+def _protocol_notes(result: Sweep, metrics: Sequence[str]) -> list[str]:
+    """Explains the figures that differ from what a textbook leads the reader to expect."""
+    notes = []
+    for point in result.points:
+        cls = PROTOCOLS.get(point.definition["protocol"])
+        if cls and (hint := cls.about["failover_hint"]):
+            notes.append(f"{cls.__name__} elects only once{hint}, so it has no failover time.")
+        if "messages" in metrics and ring_order_of(point):
+            notes.append(f"{RING_COST} el.classroom.run_election counts as a textbook does.")
+    return list(dict.fromkeys(notes))
 
 
 # --- DataFrames -----------------------------------------------------------------------------------
@@ -250,7 +273,7 @@ def _swept_frame(result: Sweep, others: Mapping[str, list[Any]]) -> pd.DataFrame
     import pandas as pd
 
     columns = {}
-    swept = {name: [point.values[name] for point in result.points] for name in result.parameters}
+    swept = {name: _swept_values(result, name) for name in result.parameters}
     for name, values in (swept | {n: v for n, v in others.items() if n not in swept}).items():
         cells = [shown(value, name) for value in values]
         is_boolean = {isinstance(cell, bool) for cell in cells if cell is not None}
@@ -262,6 +285,25 @@ def _swept_frame(result: Sweep, others: Mapping[str, list[Any]]) -> pd.DataFrame
 
 
 # --- what all tables show -------------------------------------------------------------------------
+
+
+def _swept_values(result: Sweep, name: str) -> list[Any]:
+    """Returns a parameter's value at each point."""
+    values = [point.values[name] for point in result.points]
+    if name != "protocol":
+        return values
+    # A saved sweep has only the repr of each protocol.
+    return [_without_arguments(str(shown(value)), result.parameters) for value in values]
+
+
+def _without_arguments(call: str, names: Sequence[str]) -> str:
+    """Removes arguments from a repr such as "Bully(nodes=5)", because other axes replace them."""
+    with contextlib.suppress(SyntaxError, ValueError, RecursionError, MemoryError):
+        tree = ast.parse(call, mode="eval").body
+        if isinstance(tree, ast.Call) and any(each.arg in names for each in tree.keywords):
+            tree.keywords = [each for each in tree.keywords if each.arg not in names]
+            return ast.unparse(tree).removesuffix("()")
+    return call
 
 
 def unswept_values(result: Sweep) -> dict[str, list[Any]]:

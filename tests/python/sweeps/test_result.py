@@ -125,3 +125,40 @@ def test_a_swept_class_is_printed_by_its_name() -> None:
     result = el.sweep(over={"protocol": [el.Bully, el.Raft], "nodes": [3, 5]}, trials=10)
     assert [line.split()[0] for line in str(result).splitlines()[2:6:2]] == ["Bully", "Raft"]
     assert list(result.to_frame()["protocol"]) == ["Bully", "Bully", "Raft", "Raft"]
+
+
+def test_pythons_sum_counts_more_than_255_flags() -> None:
+    assert sum(el.sweep(el.Raft(3), trials=300).column("measured")) == 300
+
+
+def test_a_row_names_no_argument_that_another_axis_replaces(tmp_path: Path) -> None:
+    over = {"protocol": [el.Bully(5), el.Raft(5, pre_vote=True)], "nodes": [4, 8]}
+    result = el.sweep(over=over, trials=30)
+    result.to_parquet(tmp_path / "sizes.parquet")
+    for each in (result, el.sweeps.Sweep.read_parquet(tmp_path / "sizes.parquet")):
+        assert "nodes=5" not in str(each)
+        assert list(each.to_frame().protocol) == 2 * ["Bully"] + 2 * ["Raft(pre_vote=True)"]
+
+
+def test_a_wider_range_prevents_split_votes_although_short_logs_make_terms_fail() -> None:
+    raft = el.Raft(5, logs=[(1,), (1,), (1, 1), (1, 1), (1, 1)])
+    result = el.sweep(raft, {"election_timeout_ms": [(150, 200), (150, 600)]}, trials=1000)
+    shares = list(result.to_frame().split_votes_share)
+    assert shares == pytest.approx([0.35, 0.04], abs=0.04)
+    ax = result.plot_lines("election_timeout_ms", "split_votes", ax=Figure().subplots())
+    same = result.plot_lines("election_timeout_ms", "split_votes", "share", ax=Figure().subplots())
+    assert ax.get_ylim() == same.get_ylim()
+
+
+@pytest.mark.parametrize("statistic", ["share", "mean"])
+def test_the_split_votes_are_known_once_a_leader_is_elected(statistic: str) -> None:
+    elected, agreed = (
+        el.sweep(
+            el.Raft(5),
+            experiment=el.experiments.leader_crash(until=until),
+            trials=400,
+            common_random_numbers=True,
+        ).estimate("split_votes", statistic)
+        for until in ("elected", "agreed")
+    )
+    assert elected == agreed

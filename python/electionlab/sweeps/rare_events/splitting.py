@@ -38,7 +38,7 @@ from electionlab.experiments import (
 from electionlab.model.network import Machine, Network, describe_transport
 from electionlab.model.timeout_policy import watch_parameters
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
+from electionlab.protocols.catalog import OptionsByNode, Protocol, elects_only_once, own_policy
 from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.points import Base, Point, make_points
@@ -316,8 +316,8 @@ def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | Non
     if given is None:
         if isinstance(found := default_experiment(protocol), ColdStart):
             raise ValueError(
-                f"protocol={protocol!r}: elects only once, so it has no failover; for the time of "
-                "its first election, pass experiment=el.experiments.cold_start()"
+                f"protocol={protocol!r}: {elects_only_once(protocol)}, so it has no failover; for "
+                "the time of its first election, pass experiment=el.experiments.cold_start()"
             )
         return found
     if not isinstance(given, Experiment):
