@@ -835,3 +835,12 @@ def test_the_label_of_a_fault_names_all_that_it_includes(three: Comparison) -> N
 def test_the_labelled_failover_times_have_tick_marks(three: Comparison) -> None:
     ax = three.plot(ax=list(Figure().subplots(3))).figure.axes[1]
     assert ax.xaxis.get_major_ticks()[0].tick1line.get_markersize() > 0
+
+
+def test_the_message_rates_of_a_comparison_follow_from_the_heartbeats() -> None:
+    found = el.compare(["raft"], runs=4, trials=4, hours=1)
+    # Four heartbeats and their four replies are sent three times in 5 s.
+    quiet = 8 * 3 / 5
+    assert found.measurement("raft", "quiet_messages_per_s").value == pytest.approx(quiet)
+    # A node that is down does not reply, and about one in ten is down.
+    assert 0.8 * quiet < found.measurement("raft", "messages_per_s", "crash").value < 1.1 * quiet
