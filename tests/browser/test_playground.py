@@ -331,3 +331,13 @@ def test_a_reload_keeps_a_fork_before_the_crash_a_bookmark_and_a_late_moment(
 def test_labels_that_a_browser_would_round_are_refused(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match=str(2**53 + 1)):
         el.classroom.write_playground(tmp_path / "page.html", el.Bully([1, 2**53 + 1]))
+
+
+def test_the_summary_links_to_a_trial_with_two_leaders(browser: Any, playground: str) -> None:
+    with Watched(browser, **LAPTOP) as watched:
+        page = watched.page
+        page.goto(f"{playground}#protocol=bully&loss=30&elections=1000")
+        finished(page)
+        overlaps = np.flatnonzero(in_python(page)["sweep"].column("split_brain_ms"))
+        page.locator(".el-summary button", has_text=str(len(overlaps))).click()
+        expect(page.locator(".el-panel code")).to_contain_text(f"trial={overlaps[0]})")

@@ -33,7 +33,7 @@ CONTROLS = ("protocol", "nodes", "timeout", "delay", "loss", "seed", "bugs")
 #: More nodes would not be readable on a phone.
 MAX_NODES = 9
 #: The protocols that most courses teach, which the menu lists first.
-COMMON_PROTOCOLS = ("raft", "bully", "ring", "paxos", "zk_recipe", "lease")
+COMMON_PROTOCOLS = ("raft", "bully", "ring", "paxos", "multi_paxos", "zk_recipe", "lease")
 #: The museum's exhibits that the menu of bugs offers, with their labels. Each does harm in the
 #: default 1,000 elections. Most other bugs need an option or a fault that those elections lack.
 BUGS = {
