@@ -14,7 +14,7 @@ from electionlab._core import run_scenario
 from electionlab._util.files import write_atomically
 from electionlab._util.text import aligned, significant
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
-from electionlab._util.validation import no_such, whole_number
+from electionlab._util.validation import whole_number
 from electionlab.cli.arguments import (
     Faults,
     duration_ms,
@@ -51,7 +51,7 @@ from electionlab.cluster.replay import read_only, replayed
 from electionlab.cluster.setup_warnings import setup_warnings
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
-from electionlab.protocols.presets import presets
+from electionlab.protocols.presets import preset_named, presets, unknown_name
 from electionlab.traces.file_format import read_trace_file
 from electionlab.traces.narration import narrate
 from electionlab.traces.trace import ReplayError
@@ -345,8 +345,13 @@ def list_protocols(
       electionlab list
       electionlab list raft
     """  # noqa: D301
+    if preset := preset_named(protocol):
+        raise ValueError(
+            f"protocol={protocol!r}: is a preset of {preset.protocol} for {preset.system}; try "
+            f"'electionlab list {preset.protocol}' or 'electionlab run {protocol}'"
+        )
     if protocol is not None and protocol not in PROTOCOLS:
-        raise no_such("protocol", protocol, PROTOCOLS)
+        raise unknown_name("protocol", protocol, list(PROTOCOLS))
     chosen = {name: cls.about for name, cls in PROTOCOLS.items() if protocol in (None, name)}
     if as_json:
         print_json(list(chosen.values()) if protocol is None else chosen[protocol])

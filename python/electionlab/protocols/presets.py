@@ -196,10 +196,10 @@ class _Presets(Named[Preset]):
         return entry.system
 
     def __missing__(self, name: Any) -> Preset:
-        raise _unknown_name("preset", name, list(self))
+        raise unknown_name("preset", name, list(self))
 
 
-def _unknown_name(kind: str, name: Any, known: list[str]) -> ValueError:
+def unknown_name(kind: str, name: Any, known: list[str]) -> ValueError:
     """Builds the error for an unknown name. A product's preset beats a name that looks alike."""
     text = name.lower() if isinstance(name, str) else ""
     for key, preset in presets.items():
@@ -228,7 +228,7 @@ def named_protocol(
             raise no_such("options", key, made.options)
         return made.replace(**options or {})
     if not isinstance(name, str) or class_named(name) is None:
-        raise _unknown_name("protocol", name, [*PROTOCOLS, *presets])
+        raise unknown_name("protocol", name, [*PROTOCOLS, *presets])
     return make_protocol(name, nodes, options)
 
 
@@ -264,7 +264,7 @@ presets: Mapping[str, Preset] = _Presets(
             "etcd's leader sends entries while it writes them, but the model's writes them first",
         ),
         "hashicorp_raft": Preset(
-            system="hashicorp/raft 1.7 (Consul, Nomad, Vault)",
+            system="hashicorp/raft 1.7 (Nomad; Consul and Vault multiply its timeouts by 5)",
             protocol="raft",
             options=_hashicorp_raft_options(),
             translate=_hashicorp_raft_options,
@@ -315,7 +315,9 @@ presets: Mapping[str, Preset] = _Presets(
             "snapshot, which add about 90 ms with little data and grow with it; that matters after "
             "a kill, but hardly beside the 10 s in which a silent leader goes unnoticed; "
             "the real leader sends a proposal before it writes it, but in the model a stalled disk "
-            "silences the leader, which is then replaced",
+            "silences the leader, which is then replaced; a real follower writes transactions in "
+            "another thread, but the model's adds a slow write to the time in which it notices a "
+            "silent leader",
         ),
         "curator_latch": Preset(
             system="Apache Curator 5 LeaderLatch on ZooKeeper",
