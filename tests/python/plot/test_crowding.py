@@ -42,17 +42,17 @@ def left_out(ax: Axes) -> int:
     return int(found[1].replace(",", "")) if found else 0
 
 
-def long_fault(name: str, fault: str, nodes: int = 5) -> el.Cluster:
+def long_fault(name: str, fault: str, nodes: int = 5, lasting_ms: int = 10_000) -> el.Cluster:
     cluster = el.Cluster(PROTOCOLS[name](nodes), seed=1)
     leader = cluster.run_until_leader(agreed=True).node
     minority = [node for node in cluster.members if node != leader][: nodes // 2]
     if fault == "outage":
         for node in cluster.labels[nodes:] or [leader, *minority]:
-            cluster.crash(node, restart_after_ms=10_000)
+            cluster.crash(node, restart_after_ms=lasting_ms)
     else:
         cluster.isolate(leader if fault == "leader cut off" else minority)
-        cluster.at(cluster.now + 10_000, el.actions.heal())
-    cluster.run_for(12_000)
+        cluster.at(cluster.now + lasting_ms, el.actions.heal())
+    cluster.run_for(lasting_ms + 2000)
     return cluster
 
 
@@ -70,12 +70,13 @@ def test_a_long_fault_is_no_block_and_each_message_is_drawn_or_counted(
     assert len(arrows(ax)) + left_out(ax) == len(trace.messages())
 
 
+@pytest.mark.parametrize("zoom", [True, False])
 @pytest.mark.parametrize(("fault", "nodes"), [("outage", 3), ("minority cut off", 5)])
 def test_the_first_failed_term_is_drawn_and_the_hidden_ones_are_counted(
-    fault: str, nodes: int
+    fault: str, nodes: int, zoom: bool
 ) -> None:
-    trace = long_fault("raft", fault, nodes).trace
-    ax = trace.plot()
+    trace = long_fault("raft", fault, nodes, 30_000).trace
+    ax = trace.plot(zoom=zoom)
     begun = trace.votes().groupby("epoch").time_ms.min()
     hidden = [term for term, at in begun.items() if abs(arrows(ax)[:, 0] - at).min() > 1e-3]
     assert hidden[0] == 3
@@ -123,3 +124,22 @@ def test_a_title_names_only_the_recovery_that_brings_the_quorum_back(
     assert cluster.run_until_leader(agreed=True)
     title = headline(cluster.trace, 0, cluster.now)
     assert re.findall(r"at ([\d,]+) ms", title) == ["123", digits(repairs[-1])], title
+
+
+def test_a_title_names_all_crashes_that_cost_the_quorum_together() -> None:
+    cluster = el.Cluster(el.Raft(["ann", "bob", "cid"]), seed=1, initial_leader="ann")
+    for node in ("ann", "bob"):
+        cluster.run_for(50)
+        cluster.crash(node)
+    assert not cluster.run_until_leader()
+    cluster.restart("ann")
+    assert cluster.run_until_leader()
+    assert "bob" in headline(cluster.trace, 0, cluster.now)
+
+
+def test_a_leader_that_takes_up_its_lease_again_wins_no_election() -> None:
+    cluster = el.Cluster(el.Lease(5), seed=39, network=el.Network(loss_probability=0.25))
+    cluster.run_for(20_000)
+    labels = [t.get_text() for t in cluster.trace.plot().texts if t.get_gid() == "subject-left-out"]
+    counted = sum(int(label.split()[0]) for label in labels if label[0].isdigit())
+    assert 0 < counted < cluster.trace.leaders().epoch.nunique()
