@@ -121,7 +121,6 @@ class _InvalidCall:
         taken = [p for p in parameters.values() if p.name != "self"]
         self.function, self.name, self.given = function, name, given
         self.created = args[0] if function.__name__ == "__init__" else None
-        self.owner = args[0] if args and "self" in parameters else None
         self.args = args[1:] if "self" in parameters else args
         self.takes_any_keyword = any(p.kind is p.VAR_KEYWORD for p in taken)
         self.named = {p.name: p for p in taken if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)}
@@ -141,7 +140,7 @@ class _InvalidCall:
             return hint
         if not self.named:
             return f"{self.name} takes no arguments"
-        if keyword in ("x", "y") and hasattr(type(self.owner), "plot_heatmap"):
+        if keyword in ("x", "y") and self.name.startswith("Sweep.plot") and "x" not in self.named:
             return (
                 f"{self.name} has no such axis; plot_lines(x, metric) draws a metric against one "
                 "swept parameter, and plot_heatmap(x, y, metric) against two"

@@ -58,7 +58,7 @@ def _printed_rows(
     """Returns the printed rows, with the heading first, and the notes below them."""
     if metric is not None:
         result._check_numeric(metric)
-    columns = [[n, *(shown(v, n) for v in _swept_values(result, n))] for n in result.parameters]
+    columns = [[n, *(shown(v, n) for v in swept_values(result, n))] for n in result.parameters]
     columns += unswept_columns(result)
     columns += _printed_counts(result)
     notes = [note] if (note := _timeouts_note(result)) else []
@@ -129,8 +129,11 @@ def _protocol_notes(result: Sweep, metrics: Sequence[str]) -> list[str]:
         cls = PROTOCOLS.get(point.definition["protocol"])
         if cls and (hint := cls.about["failover_hint"]):
             notes.append(f"{cls.__name__} elects only once{hint}, so it has no failover time.")
-        if "messages" in metrics and ring_order_of(point):
-            notes.append(f"{RING_COST} el.classroom.run_election counts as a textbook does.")
+        if "messages" in metrics and ring_order_of(point) and cls and cls.about["fails_over"]:
+            notes.append(
+                f"{RING_COST} For the textbook's count, use "
+                "el.classroom.run_election(el.Ring(n), noticed_by=1)."
+            )
     return list(dict.fromkeys(notes))
 
 
@@ -273,7 +276,7 @@ def _swept_frame(result: Sweep, others: Mapping[str, list[Any]]) -> pd.DataFrame
     import pandas as pd
 
     columns = {}
-    swept = {name: _swept_values(result, name) for name in result.parameters}
+    swept = {name: swept_values(result, name) for name in result.parameters}
     for name, values in (swept | {n: v for n, v in others.items() if n not in swept}).items():
         cells = [shown(value, name) for value in values]
         is_boolean = {isinstance(cell, bool) for cell in cells if cell is not None}
@@ -287,7 +290,7 @@ def _swept_frame(result: Sweep, others: Mapping[str, list[Any]]) -> pd.DataFrame
 # --- what all tables show -------------------------------------------------------------------------
 
 
-def _swept_values(result: Sweep, name: str) -> list[Any]:
+def swept_values(result: Sweep, name: str) -> list[Any]:
     """Returns a parameter's value at each point."""
     values = [point.values[name] for point in result.points]
     if name != "protocol":

@@ -138,6 +138,7 @@ def test_a_row_names_no_argument_that_another_axis_replaces(tmp_path: Path) -> N
     for each in (result, el.sweeps.Sweep.read_parquet(tmp_path / "sizes.parquet")):
         assert "nodes=5" not in str(each)
         assert list(each.to_frame().protocol) == 2 * ["Bully"] + 2 * ["Raft(pre_vote=True)"]
+        assert each.at(protocol="Bully").points == each.at(protocol=el.Bully(5)).points
 
 
 def test_a_wider_range_prevents_split_votes_although_short_logs_make_terms_fail() -> None:
