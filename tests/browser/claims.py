@@ -364,7 +364,7 @@ STANDING_CLAIMS: dict[str, Callable[..., Any]] = {
         lambda e, n: holders(e)[0] == n and n in e.running,
     r"No timer is running, and no message is in flight(?:; \d+ \w+ lost)?":
         lambda e: all(p.kind == "action" for p in e.cluster.pending),
-    r"Node (\d) was elected and (.*), but this protocol elects only once":
+    r"Node (\d) was elected and (.*), but this protocol elects only once(?: \(MultiPaxos .*\))?":
         lambda e, n, how: is_out(e, n, how) and not e.cluster.protocol.about["fails_over"],
     r"The ring is broken, because node (\d) (.*)": is_out,
     r"The ring is broken between nodes (\d) and (\d)": are_apart,

@@ -141,7 +141,7 @@ def test_every_protocol_gives_the_numbers_of_a_sweep_with_random_settings(
         menu = page.get_by_label("Protocol")
         names = menu.locator("option").evaluate_all("all => all.map((one) => one.value)")
         assert set(names) >= set(el.protocols.PROTOCOLS)
-        assert tuple(names[:6]) == COMMON_PROTOCOLS
+        assert tuple(names[: len(COMMON_PROTOCOLS)]) == COMMON_PROTOCOLS
         for name in names:
             menu.select_option(name)
             # The first slider is the timeout, if the protocol has one.

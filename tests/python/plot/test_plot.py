@@ -464,8 +464,9 @@ def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
     centres = [((p.x0 + p.x1) / 2, (p.y0 + p.y1) / 2) for p in places]
     gaps = [np.hypot(a[0] - b[0], a[1] - b[1]) for a, b in itertools.combinations(centres, 2)]
     assert min(gaps) > 5
-    busy = random_faults(el.Ring(16), 1).trace
-    assert 0 < len(artists(busy.plot(), "message-name")) <= len(busy.message_kinds)
+    busy = random_faults(el.Bully(16), 1).trace
+    # On an even axis, the first election keeps all its arrows.
+    assert 0 < len(artists(busy.plot(zoom=False), "message-name")) <= len(busy.message_kinds)
 
 
 @pytest.mark.parametrize(
