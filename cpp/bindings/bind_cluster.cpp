@@ -225,7 +225,7 @@ void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* m
 }  // namespace
 
 void bind_cluster(py::module_& m) {
-    m.attr("manual_delay_ms") = manual_delay.to_ms();
+    m.attr("NEVER_MS") = manual_delay.to_ms();
     py::class_<Cluster, Holder<Cluster>> cluster(
         m, "Cluster", py::custom_type_setup(report_references<Cluster>),
         "A simulated cluster of any protocol. The class electionlab.Cluster adds "

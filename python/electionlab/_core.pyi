@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'exchange_at_once', 'facts', 'first_resend_ms', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'manual_delay_ms', 'max_nodes', 'message_label', 'option_warnings', 'own_epoch', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_metrics', 'trial_totals', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'NEVER_MS', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'actions_with', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'exchange_at_once', 'facts', 'first_resend_ms', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'own_epoch', 'phi_of_deviations', 'plan_trial', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'step_in_words', 'topology', 'trial_metrics', 'trial_totals', 'watch_detector']
 class _References:
     """
     Reports the engine's Python objects to the garbage collector.
@@ -812,10 +812,10 @@ def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsInd
     Returns:
         One read-only array per metric, with one entry per trial: mistakes and suspected_ms during the observation, and detection_ms after the crash (NaN if the node is still trusted at the horizon).
     """
+NEVER_MS: float = 400000000.0
 __version__: str = '0.1.0'
 action_kinds: list[typing.Any] = ['crash', 'restart', 'pause', 'resume', 'partition', 'cut', 'heal', 'set_link', 'set_clock', 'slow', 'set_disk', 'deliver', 'drop', 'duplicate', 'delay', 'fire', 'at', 'when', 'at_random', 'command', 'send', 'tick', 'set_timer', 'set_state', 'start', 'set_options', 'reseed', 'start_election', 'resign']
 drop_reasons: list[typing.Any] = ['', 'loss', 'cut', 'receiver_down', 'sender_crashed', 'by_hand']
-manual_delay_ms: float = 400000000.0
 max_nodes: int = 10000
 roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 'service']
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']

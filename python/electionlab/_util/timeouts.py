@@ -1,7 +1,5 @@
 """Declares which timers are timeouts, and which actions skip time, for plots and pages."""
 
-from electionlab import _core
-
 #: The timeouts of each built-in protocol that has timers, by the protocol's base name. A timeout
 #: ends a wait for other nodes. The remaining timers only pace a node's own work, such as its
 #: heartbeats. If a protocol is not listed, nothing tells its timers apart, so all of them count.
@@ -26,10 +24,6 @@ TIMEOUTS: dict[str, tuple[str, ...]] = {
     "zk_lock": ("silence", "fence"),
     "zk_recipe": ("silence",),
 }
-
-#: In a run of the model checker, every message and timer is late by this many milliseconds, so
-#: that nothing happens unless a step of the run says so.
-NEVER_MS = _core.manual_delay_ms
 
 #: The actions that do at once what would otherwise take time.
 SKIPS_TIME = ("deliver", "fire", "tick", "send")

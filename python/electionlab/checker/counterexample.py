@@ -9,11 +9,10 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from electionlab._core import PendingEvent, step_in_words
+from electionlab._core import NEVER_MS, PendingEvent, step_in_words
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
 from electionlab._util.text import counted, significant
-from electionlab._util.timeouts import NEVER_MS
 from electionlab._util.validation import whole_number
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config

@@ -13,10 +13,11 @@ from matplotlib.colors import to_rgba
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
+from electionlab._core import NEVER_MS
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
 from electionlab._util.text import listed
-from electionlab._util.timeouts import NEVER_MS, TIMEOUTS
+from electionlab._util.timeouts import TIMEOUTS
 from electionlab.plot import sizes, style
 from electionlab.plot.label_placement import LINE, Room, width_of
 from electionlab.plot.lanes import (

@@ -14,7 +14,8 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
-from electionlab._util.timeouts import NEVER_MS, SKIPS_TIME
+from electionlab._core import NEVER_MS
+from electionlab._util.timeouts import SKIPS_TIME
 from electionlab.model.topology import Topology
 from electionlab.traces import timeline
 from electionlab.traces.trace import Trace

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple
 
-from electionlab._util.timeouts import NEVER_MS
+from electionlab._core import NEVER_MS
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network
 from electionlab.tools.test_raft.program import Program
