@@ -82,14 +82,6 @@ def read(path: Path) -> NotebookNode:
     return nbformat.read(path, 4)
 
 
-def _is_progress(output: NotebookNode) -> bool:
-    """Whether the output is a progress bar, such as "4/28 [00:02<00:12"."""
-    bar = re.compile(r"\[\d\d:\d\d[<,]")
-    if output.get("name") == "stderr":  # without ipywidgets, it is text that blanks erase later
-        return all(bar.search(line) for line in output.text.splitlines() if line.strip())
-    return bool(bar.search(output.get("data", {}).get("text/plain", "")))
-
-
 def execute(notebook: NotebookNode, **options: Any) -> NotebookNode:
     """A copy of the notebook with the outputs of a fresh kernel; see `NotebookClient` for options.
 
@@ -119,8 +111,8 @@ def execute(notebook: NotebookNode, **options: Any) -> NotebookNode:
 
 
 def drop_widgets(cell: NotebookNode) -> None:
-    """Removes a code cell's progress bars and widgets, which live only as long as their kernel."""
-    cell.outputs = [output for output in cell.outputs if not _is_progress(output)]
+    """Removes a cell's widgets, which need their kernel, and the empty outputs of finished bars."""
+    cell.outputs = [output for output in cell.outputs if output.get("data") != {"text/plain": ""}]
     cell.metadata.tags = ["answer"] if has_tag(cell, "answer") else []
     for output in cell.outputs:
         if "application/vnd.jupyter.widget-view+json" in output.get("data", {}):

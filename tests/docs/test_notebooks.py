@@ -169,12 +169,23 @@ def test_a_folded_output_is_escaped_and_still_compared(tmp_path: Path) -> None:
     assert "+1 < 3" in notebooks.differences(folded, printing("1 < 3\n"))
 
 
-def test_a_progress_bar_is_dropped_but_a_warning_is_kept() -> None:
-    texts = ["\r4/28 [00:02<00:12]", "\r      \r", "\r9/28 [00:04<00:09]\nUserWarning: odd\n"]
-    cell = nbformat.v4.new_code_cell("...")
-    cell.outputs = [nbformat.v4.new_output("stream", name="stderr", text=text) for text in texts]
-    notebooks.drop_widgets(cell)
-    assert [output.text for output in cell.outputs] == texts[2:]
+def test_progress_bars_leave_only_what_the_cell_printed() -> None:
+    code = """
+import sys
+import electionlab as el
+from electionlab._util import progress
+progress.BAR_DELAY_S = 0  # as on a slow machine
+print("before", end=" ")
+with progress.count_progress(None, "part") as outer:
+    outer(1, 2)
+    print("between")
+    el.sweep(el.Raft(3), trials=100, progress=True)
+    el.check(el.Raft(3), bounds=el.checker.Bounds(states=20_000), progress=True)
+print("after", flush=True)
+print("odd", file=sys.stderr)
+"""
+    (cell,) = notebooks.execute(notebook_of(code)).cells
+    assert notebooks.compared(cell)[1:] == ["stdout:", "before between", "after", "stderr:", "odd"]
 
 
 def test_a_cell_that_raises_fails() -> None:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import importlib
 import shutil
 import signal
 import sys
 import threading
 import time
-import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from contextvars import ContextVar
@@ -83,17 +83,36 @@ def show_status(status: str) -> None:
         keep_alive(status)
 
 
+class _NotebookLine:
+    """A file for tqdm that shows the bar as text in an output of its own, which ends up empty.
+
+    tqdm's widget would leave an error in the saved notebook. A bar on stdout would mix with printed
+    lines, and an exported notebook would show every redraw.
+    """
+
+    encoding = "utf-8"
+
+    def __init__(self) -> None:
+        display = importlib.import_module("IPython.display").display
+        self._output = display({"text/plain": ""}, raw=True, display_id=True)
+
+    def write(self, text: str) -> None:
+        if text.startswith("\r"):  # anything else only moves the cursor between nested bars
+            self._output.update({"text/plain": text.strip()}, raw=True)
+
+
 def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
-    with warnings.catch_warnings():
-        # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
-        warnings.filterwarnings("ignore", message="IProgress not found")
-        from tqdm.auto import tqdm
+    from tqdm import tqdm
+
+    in_notebook = type(sys.stderr).__module__.startswith("ipykernel")
+    if in_notebook:
+        options["file"] = _NotebookLine()
     # Pass the terminal's width to tqdm, because tqdm prints nothing if the terminal does not report
     # a width. `shutil` returns a default width in that case.
-    columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
+    columns = None if in_notebook else shutil.get_terminal_size().columns
     # Redraw the bar only every 10 s if stderr goes to a file, because the file keeps every redraw.
     # This limit does not apply if the user explicitly asked for a bar.
-    interactive = sys.stderr.isatty() or columns is None or not delayed
+    interactive = sys.stderr.isatty() or in_notebook or not delayed
     return tqdm(
         leave=False, delay=1e-9, ncols=columns, mininterval=0.1 if interactive else 10.0, **options
     )
@@ -120,7 +139,8 @@ def count_progress(progress: bool | CountCallback | None, unit: str) -> Iterator
             if bar is None:
                 return
             if bar.total != planned:
-                bar.total, bar.n = planned, finished
+                bar.total = planned
+                bar.n = bar.last_print_n = finished  # or the rate would count these as new
                 bar.refresh()
             bar.update(finished - bar.n)
 
@@ -150,7 +170,7 @@ def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCa
                     refresh=False,
                 )
                 if bar.n == 0:
-                    bar.n = p["states"]
+                    bar.n = bar.last_print_n = p["states"]
                     bar.refresh()
                 bar.update(p["states"] - bar.n)
             return True
