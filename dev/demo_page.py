@@ -28,7 +28,7 @@ def page() -> str:
 
     text = gzip.decompress((ROOT / "dev/demo_run.jsonl.gz").read_bytes()).decode()
     run = EmbeddedRun("Crash the leader of a Raft cluster", text)
-    return join_page(run.title, [run]).replace("<noscript>", f"{NEXT_STEPS}<noscript>", 1)
+    return join_page(run.title, [run]).replace("<script", f"{NEXT_STEPS}<script", 1)
 
 
 def main(folder: str) -> None:

@@ -65,6 +65,17 @@ def test_no_page_is_blank_while_its_engine_loads(kit: Path, browser: Any) -> Non
             expect(watched.page.locator(".el-loading")).to_be_in_viewport()
 
 
+def test_without_scripts_a_page_says_so_first_and_does_not_claim_to_load(
+    kit: Path, browser: Any
+) -> None:
+    with Watched(browser, java_script_enabled=False) as watched:
+        page = watched.page
+        for name in ("election", "stories", "playground", "homework", "why_a_majority"):
+            page.goto((kit / f"students/{name}.html").as_uri())
+            assert "JavaScript" in page.inner_text("body").splitlines()[0]
+            expect(page.locator(".el-loading")).to_be_hidden()
+
+
 def test_a_notebook_is_read_with_folded_predictions_and_then_downloaded(
     kit: Path, browser: Any
 ) -> None:

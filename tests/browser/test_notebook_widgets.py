@@ -1,12 +1,15 @@
-"""Drags the controls of the notebooks' widgets in a real JupyterLab."""
+"""The notebooks' widgets and progress bars, in a real JupyterLab and without a kernel."""
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
-from playwright.sync_api import Locator, expect
+import pytest
+from playwright.sync_api import Locator, Page, expect
 
+import electionlab as el
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
 from tests.browser.views import expect_role
@@ -110,3 +113,98 @@ def test_the_mouse_and_the_keys_reach_sliders_and_playgrounds(browser: Any, tmp_
         expect_role(page.locator(".el-playground"), 1, "crashed")
         page.keyboard.press("Shift+Enter")
         expect(page.locator(".el-playground [data-node]")).to_have_count(3)
+
+
+def test_a_progress_bar_shows_during_the_work_and_is_gone_after_a_reload(
+    browser: Any, tmp_path: Path
+) -> None:
+    endless = """
+import electionlab as el
+try:
+    el.sweep(el.Raft(25), trials=5_000_000, threads=1, progress=True)
+except KeyboardInterrupt:
+    print("stopped")
+"""
+    notebook(tmp_path / "long.ipynb", endless)
+    with jupyterlab(tmp_path) as address, Watched(browser) as watched:
+        page, outputs = watched.page, watched.page.locator(".jp-OutputArea")
+        open_notebook(page, address.format(file="long.ipynb"))
+        page.evaluate("void jupyterapp.commands.execute('notebook:run-all-cells')")
+        expect(outputs).to_contain_text("trial/s")
+        page.evaluate("jupyterapp.commands.execute('notebook:interrupt-kernel')")
+        expect(outputs).to_have_text("stopped")
+        page.evaluate("jupyterapp.commands.execute('docmanager:save').then(() => {})")
+        page.reload()
+        expect(outputs).to_have_text("stopped")
+
+
+def elect(nodes: int = 5) -> tuple[str, el.Cluster]:
+    cluster = el.Cluster(el.Raft(nodes), seed=7)
+    return f"Node {cluster.run_until_leader().node} wins.", cluster
+
+
+WIDGETS = {
+    "simple": lambda: elect()[1].debug(),
+    "full": lambda: elect()[1].debug(view="full"),
+    "sliders": lambda: el.classroom.sliders(elect, nodes=[5]),
+    "playground": el.playground,
+}
+
+
+def show_without_kernel(page: Page, widget: Any) -> None:
+    """Draws a widget whose requests wait until the page calls ``startKernel()``."""
+    replies: list[Any] = []
+    widget.send = replies.append
+
+    def answer(request: Any) -> str:
+        widget._on_request(widget, request, [])
+        return json.dumps(replies.pop())
+
+    page.expose_function("answer", answer)
+    page.set_content(f"<!doctype html><style>{widget._css}</style><div class=output_area></div>")
+    page.evaluate(
+        """async (state) => {
+            const kernel = new Promise((start) => { window.startKernel = start; });
+            let listener;
+            const model = { get: (key) => state[key], on: (_, given) => { listener = given; },
+                send: (request) => kernel.then(() => answer(request)).then(JSON.parse)
+                    .then(listener) };
+            const url = URL.createObjectURL(new Blob([state._esm], { type: "text/javascript" }));
+            (await import(url)).default.render({ model, el: document.querySelector("div") });
+        }""",
+        widget.get_state(),
+    )
+
+
+@pytest.mark.parametrize("name", WIDGETS)
+def test_a_widget_shows_only_a_note_until_a_kernel_answers(browser: Any, name: str) -> None:
+    with Watched(browser) as watched:
+        page = watched.page
+        show_without_kernel(page, WIDGETS[name]())
+        assert page.locator(".el-waiting").all_inner_texts() == [page.inner_text("body")]
+        page.evaluate("startKernel()")
+        expect(page.locator(".el-node").first).to_be_visible()
+        expect(page.locator(".el-waiting")).to_have_count(0)
+        assert not watched.errors
+
+
+@pytest.mark.parametrize("name", WIDGETS)
+def test_the_style_of_the_classic_notebook_resizes_no_picture(browser: Any, name: str) -> None:
+    with Watched(browser, reduced_motion="reduce") as watched:
+        page = watched.page
+        show_without_kernel(page, WIDGETS[name]())
+        page.evaluate("startKernel()")
+        page.wait_for_selector(".el-node")
+        if name == "playground":
+            page.click(".el-run-many")
+            page.wait_for_selector(".el-bars text")
+        before, after = page.evaluate(
+            """() => {
+                const heights = () =>
+                    [...document.querySelectorAll("svg")].map((svg) => svg.clientHeight);
+                const before = heights();
+                document.styleSheets[0].insertRule("div.output_area svg { height: auto }");
+                return [before, heights()];
+            }"""
+        )
+        assert after == before

@@ -128,9 +128,10 @@ def join_page(
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
         f"<title>{html.escape(title)}</title>\n<style>{css}</style>\n</head>\n"
         '<body class="el-page">\n'
+        '<noscript>This page needs JavaScript. In Jupyter, click "Trust HTML" above. '
+        "To save your work from this page, open it outside Jupyter.</noscript>\n"
         f'<div id="debugger" data-view="{checked_view(view)}">{body}</div>\n'
-        f"<noscript>This page needs JavaScript.</noscript>\n{blocks}"
-        f'<script type="module">{code}</script>\n</body>\n</html>\n'
+        f'{blocks}<script type="module">{code}</script>\n</body>\n</html>\n'
     )
 
 

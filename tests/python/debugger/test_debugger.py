@@ -369,3 +369,18 @@ def test_hostile_names_are_escaped_in_the_file(text: str) -> None:
         assert page.count(sign) == plain.count(sign), sign
     assert "default-src 'none'" in page
     assert "unsafe" not in page
+
+
+def test_the_call_that_a_widget_suggests_in_a_terminal_writes_a_page(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pytest.importorskip("anywidget")
+    monkeypatch.chdir(tmp_path)
+    cluster = el.Cluster(el.Raft(3))
+    cluster.run_until_leader()
+    sliders = el.classroom.sliders(lambda n: ("", cluster), n=[1])
+    for widget, subject in ((cluster.debug(), "widget"), (sliders, "trace"), (el.playground(), "")):
+        ((call, file),) = re.findall(r'(\S+\("(.+)"\))', repr(widget))
+        eval(subject + call, {"el": el, "widget": widget, "trace": cluster.trace})
+        assert Path(file).is_file()
+        Path(file).unlink()

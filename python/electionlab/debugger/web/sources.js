@@ -14,7 +14,9 @@ export class KernelSource {
         this.name = Math.random().toString(36).slice(2);
         this.count = 0;
         this.onUpdate = () => {};
+        this.onReply = () => {};
         this.listener = (reply) => {
+            this.onReply();
             const done = this.waiting.get(reply.id);
             this.waiting.delete(reply.id);
             if (done) done(reply);

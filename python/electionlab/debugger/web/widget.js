@@ -8,8 +8,15 @@ import { KernelSource } from "./sources.js";
 
 function render({ model, el }) {
     const root = make("div", {}), source = new KernelSource(model);
-    const fail = (error) => { root.textContent = `The debugger failed: ${error}`; };
-    el.append(root);
+    // The view appears with the first reply, which never comes in an exported notebook.
+    const note = make("p", { class: "el-waiting", text: "This view is waiting for a kernel. " +
+        "If no cell is running, run the notebook in Jupyter to see it live." });
+    const fail = (error) => {
+        root.textContent = `The debugger failed: ${error}`;
+        note.replaceWith(root);
+    };
+    el.append(note);
+    source.onReply = () => note.replaceWith(root); // does nothing once the note is gone
     // JupyterLab would take plain keys as its shortcuts. It still gets Shift+Enter and Ctrl+S.
     root.addEventListener("keydown", (e) => isShortcut(e) || e.stopPropagation());
     if (model.get("controls")) return showSliders(root, source, model);
