@@ -53,6 +53,7 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
 
         page.click("[data-do=step]")
         expect_event(page, 7)
+        page.wait_for_selector(".el-row[data-event='7']", state="attached")  # the ring uses rows
         ring = page.text_content(".el-ring")
         page.click("[data-message] >> nth=0")
         page.click(".el-menu >> text=drop")
@@ -141,7 +142,7 @@ def test_every_action_on_messages_and_nodes_is_recorded_in_the_trace(
         copies = [p.message for p in cluster.pending if p.kind == "message"]
         assert len(copies) == len(in_flight), (in_flight, copies)
         due = {p.message: p.at_ms for p in cluster.pending if p.kind == "message"}
-        page.locator(message(in_flight[2])).first.click(force=True)
+        page.locator(message(in_flight[2])).first.click()
         page.fill("[aria-label='delay in ms']", "25")
         page.click(".el-menu >> text=delay by")
         done += 1
@@ -188,6 +189,18 @@ def test_every_action_on_messages_and_nodes_is_recorded_in_the_trace(
         expect_event(page, done)
         expect_role(page, other, ", candidate")
         assert not watched.errors
+
+
+def test_a_message_that_is_redrawn_during_a_click_opens_its_menu(browser: Any) -> None:
+    with Watched(browser) as watched:
+        watched.show(settled_session())
+        page = watched.page
+        page.locator("[data-message]").first.hover()
+        page.mouse.down()
+        page.emulate_media(color_scheme="dark")  # this redraws everything
+        page.wait_for_selector(".el-dark")
+        page.mouse.up()
+        expect_text(page, ".el-menu", "deliver")
 
 
 def test_a_line_across_links_partitions_the_network_and_branches_are_compared(

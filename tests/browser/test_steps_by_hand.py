@@ -28,7 +28,7 @@ def test_the_simple_view_plays_the_steps_and_acts_between_them(
         expect_event(page, steps[2])
         page.click(".el-less")
         assert "answers Ok" in caption(page)
-        page.click("[data-node='2'] .el-halo", force=True)
+        page.click("[data-node='2'] .el-halo")
         expect_role(page, 2, "crashed")
         page.click(".el-more")
         expect_text(page, ".el-time", f"event {steps[3]} of {steps[3]} {at_ms}.000 ms")

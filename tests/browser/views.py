@@ -30,8 +30,12 @@ def expect_event(page: Any, event: int) -> None:
 
 
 def choose(page: Any, target: str, entry: str) -> None:
-    """Clicks an element, and then an entry of the menu that opens."""
-    page.locator(target).first.click(force=True)
+    """Clicks an element, and then an entry of the menu that opens.
+
+    The ring replaces its messages when the rows of the log arrive, shortly after an event. So never
+    force a click, because a forced click fails if its element has just been replaced.
+    """
+    page.locator(target).first.click()
     page.locator(".el-menu button", has_text=re.compile(entry)).first.click()
     expect(page.locator(".el-menu")).to_have_count(0)
 
