@@ -56,6 +56,9 @@ MINGW* | MSYS* | CYGWIN*)
 esac
 [[ $root != *[][:\;\$\"\`\\]* ]] ||
     fail "cannot build in $root. Move or rename it, so that its path has none of" '[ ] : ; $ " ` \'
+[ -w "$root" ] ||
+    fail "cannot build in $root, because you cannot write to it. Make a copy, and start again there:" \
+        $'\n'"  cp -R \"$root\" ~/my-electionlab && chmod -R u+w ~/my-electionlab && cd ~/my-electionlab"
 
 # locked COMMAND...: waits until no other script installs or builds in this clone. A Mac lacks flock.
 locked() {
@@ -238,10 +241,11 @@ pip_install() {
     say "pip install $*"
     run_pip -c dev/constraints.txt "$@" >"$log" 2>&1 || {
         [ "${ELECTIONLAB_STRICT_PINS:-}" != ON ] &&
-            say "pip cannot get the pinned versions, so it tries those that pyproject.toml allows" &&
+            say "pip failed with the pinned versions, so it tries those that pyproject.toml allows" &&
             run_pip "$@" >"$log" 2>&1
-    } || fail "pip failed:"$'\n'"$(tail -n 5 "$log")"$'\n'"Check the network. If a library has no" \
-        "wheel for $(python --version) yet, choose another Python: PYTHON=/path/to/python bash $0"
+    } || fail "pip failed:"$'\n'"$(tail -n 5 "$log")"$'\n'"Check the network and the free disk" \
+        "space. If a library has no wheel for $(python --version) yet, choose another Python:" \
+        "PYTHON=/path/to/python bash $0"
     sed -n '/uninstalled pip-/d; s/^ *Successfully uninstalled/   this has replaced/p' "$log"
 }
 

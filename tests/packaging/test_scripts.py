@@ -103,6 +103,16 @@ def test_the_demo_explains_its_options_without_installing(
     assert "--out" in result.stdout + result.stderr
 
 
+def test_a_read_only_clone_names_a_command_that_makes_a_usable_copy(mac: Machine) -> None:
+    for tool in ("cp", "chmod"):
+        mac.stand_in(tool, f'exec "{shutil.which(tool)}" "$@"')
+    mac.checkout.chmod(0o555)
+    if os.access(mac.checkout, os.W_OK):
+        pytest.skip("root can write everywhere")
+    advice = mac.bash("dev/demo.sh").stderr.splitlines()[-1]
+    assert "xcode-select" in mac.bash("-c", f'{advice} && "$BASH" dev/demo.sh').stderr
+
+
 def test_the_recorded_run_of_the_demo_is_fresh() -> None:
     generator = runpy.run_path(str(ROOT / "dev/generate/demo_run.py"))
     assert generator["is_fresh"](), "run bash dev/generate.sh"
