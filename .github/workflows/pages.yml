@@ -28,7 +28,7 @@ jobs:
       - run: bash dev/setup.sh
       - run: .venv/bin/pip install --constraint dev/constraints.txt --group docs
       - run: .venv/bin/python dev/generate/site.py
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
 
@@ -44,4 +44,4 @@ jobs:
       id-token: write # to prove that it comes from this workflow
     steps:
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
