@@ -59,7 +59,8 @@ def cause_failover(watched: Watched, session: Session) -> None:
         choose(page, f"[data-node='{leader}']", "crash")
         page.wait_for_selector(f"[data-node='{leader}'][aria-label*=down]")
     if page.locator("[data-message]").count():
-        choose(page, "[data-message]", "drop")
+        page.dispatch_event("[data-message]", "click")  # in a large cluster, a node may cover it
+        page.click(".el-menu button:has-text('drop')")
     elected = cluster.event_count + (6 if type(cluster.protocol).about["fails_over"] else 0)
 
     def busy(cluster: el.Cluster) -> bool:
