@@ -15,6 +15,7 @@
 #include <link.h>
 #endif
 #ifdef __linux__
+#include <sched.h>
 #include <sys/mman.h>
 #endif
 #ifdef __MINGW32__
@@ -63,6 +64,12 @@ extern "C" int abi::__cxa_thread_atexit(void (*destroy)(void*), void* object, vo
 namespace electionlab::os {
 
 unsigned usable_threads(unsigned wanted) {
+#ifdef __linux__
+    // A batch job may use only some of its machine's cores.
+    if (cpu_set_t cores; wanted == 0 && sched_getaffinity(0, sizeof cores, &cores) == 0) {
+        return static_cast<unsigned>(CPU_COUNT(&cores));
+    }
+#endif
     return wanted != 0 ? wanted : std::max(1U, std::thread::hardware_concurrency());
 }
 

@@ -91,3 +91,10 @@ def test_build_and_cmake_link_a_library_with_the_same_flags(
     monkeypatch.setattr(system, "MACOS", macos)
     for flag in system.linker_flags(Path("${electionlab_folder}")):
         assert flag in (apple if macos else others)
+
+
+@pytest.mark.skipif(not system.LINUX, reason="only Linux tells which cores a process may use")
+def test_a_job_uses_only_the_cores_that_it_was_given(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("os.cpu_count", lambda: 64)
+    monkeypatch.setattr("os.sched_getaffinity", lambda _: {5, 6, 7})
+    assert (system.usable_threads(), system.usable_threads(8)) == (3, 8)
