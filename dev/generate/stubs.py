@@ -140,6 +140,7 @@ def protocols_stub(module: ModuleType) -> str:
         "    _given: list[str]",
         "    _preset_uses_tcp: bool",
         "    def _given_options(self) -> dict[str, Any]: ...",
+        "    def _copy(self) -> Self: ...",
         "    def _changed_options(self) -> dict[str, Any]: ...",
         "    def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...",
         "    def _topology(self) -> dict[str, Any]: ...",

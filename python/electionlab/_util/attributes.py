@@ -150,8 +150,12 @@ def suggest_attributes(cls: type) -> None:
             # Python also calls this hook if a property has raised an AttributeError. Repeating the
             # lookup raises the original error.
             return object.__getattribute__(self, name)
+        # `hasattr` also ends up here, and never reads the suggestion.
+        raise AttributeError(_LazyMessage(lambda: message(self, name)), name=name)
+
+    def message(self: object, name: str) -> str:
         elsewhere = getattr(type(self), "_attribute_hints", lambda _: None)(self)
-        raise no_attribute(type(self).__name__, name, dir(self), elsewhere)
+        return str(no_attribute(type(self).__name__, name, dir(self), elsewhere))
 
     cls.__getattr__ = __getattr__  # type: ignore[attr-defined]
 

@@ -190,12 +190,17 @@ def warn_direct_caller(message: str) -> None:
 
     Other parts of the package stay silent, because they repeat or generate actions on purpose.
     """
-    frame = sys._getframe(1)
+    if has_direct_caller(depth=2):
+        warnings.warn(message, UsageWarning, stacklevel=user_stacklevel())
+
+
+def has_direct_caller(depth: int = 1) -> bool:
+    """Whether the user's own code has called into the module that is ``depth`` frames up."""
+    frame = sys._getframe(depth)
     passed = (frame.f_globals["__name__"], *_WRAPPERS)
     while frame.f_back and frame.f_globals.get("__name__") in passed:
         frame = frame.f_back
-    if frame.f_globals.get("__name__", "").partition(".")[0] != "electionlab":
-        warnings.warn(message, UsageWarning, stacklevel=user_stacklevel())
+    return bool(frame.f_globals.get("__name__", "").partition(".")[0] != "electionlab")
 
 
 def user_stacklevel() -> int:

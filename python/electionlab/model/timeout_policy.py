@@ -362,5 +362,8 @@ def _restore_policy(build: str, library: str, parameters: dict[str, Any]) -> Tim
     if build not in _LOADED_CLASSES:
         load_timeout_policy(library)
     if build not in _LOADED_CLASSES:
-        raise ValueError(f"path={library!r}: has been rebuilt since it was loaded; load it again")
+        raise ValueError(
+            f"path={library!r}: has been rebuilt since it was loaded; load it again, and give any "
+            "workers the same file"
+        )
     return _LOADED_CLASSES[build](**parameters)

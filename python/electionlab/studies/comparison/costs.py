@@ -13,6 +13,7 @@ import numpy as np
 from electionlab._util.labels import Label
 from electionlab.cluster.cluster import Cluster
 from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject, original_of
+from electionlab.traces.trace import Trace
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,15 +81,15 @@ def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int
     agreed = agrees_within(cluster, patience_ms)
     first: dict[str, Any] = {
         "first_ms": cluster.now if agreed else patience_ms,
-        "first_messages": cluster.metrics["messages"]["sent"],
+        "first_messages": cluster._traffic()["sent"],
     }
     if not agreed:
         stuck = Election(**first, **vars(Failover())) if fails_over else Election(**first)
         return dataclasses.replace(stuck, censored=stuck.censored.union(first))
     cluster.run_for(3 * subject.timeout_ms)
-    before, begin = cluster.metrics["messages"], cluster.now
+    before, begin = cluster._traffic(), cluster.now
     cluster.run_for(6 * subject.timeout_ms)
-    after = cluster.metrics["messages"]
+    after = cluster._traffic()
     sent = after["sent"] - before["sent"]
     first["quiet_per_s"] = sent / ((cluster.now - begin) / 1000)
     if cluster.leader is not None and sent:
@@ -128,9 +129,10 @@ def _unpolled_failover(subject: Subject, nodes: int, patience_ms: float, seed: i
 
 def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Failover:
     """Crashes the leader, and measures the failover for at most ``patience_ms``."""
-    leader, crashed, known = cluster.leader, cluster.now, len(cluster.metrics["failovers"])
+    leader, crashed, known = cluster.leader, cluster.now, len(cluster.failovers)
     if leader is None:
         return Failover()
+    cluster._trace_copy()  # Otherwise both runs would replay their common past for their traces.
     baseline = cluster.fork()
     cluster.crash(leader)
     finished = bool(cluster.run_until_leader(patience_ms, agreed=agreed))
@@ -140,7 +142,7 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     # flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
-    entry = cluster.metrics["failovers"][known]
+    entry = cluster._failovers()[known]
     censored = set() if finished else {"messages", "failover_ms"}
     censored |= {phase for phase in ("detection_ms", "election_ms") if entry[phase] is None}
     # A phase that has not ended has lasted until now.
@@ -169,11 +171,12 @@ def caused(
     ignored.
     """
     found: Counter[str] = Counter()
+    traces = cluster.trace, baseline.trace
     for begin_ms, end_ms, led in (
         (crashed_ms, elected_ms, False),
         (elected_ms, cluster.now, True),
     ):
-        now, before = (_count_sent(run, leader, begin_ms, end_ms) for run in (cluster, baseline))
+        now, before = (_count_sent(trace, leader, begin_ms, end_ms) for trace in traces)
         for kind, to_dead in {*now, *before}:
             more = now[kind, to_dead] - before[kind, to_dead]
             found[kind] += max(more, 0) if led or to_dead else more
@@ -181,14 +184,13 @@ def caused(
 
 
 def _count_sent(
-    cluster: Cluster, leader: Label, begin_ms: float, end_ms: float
+    trace: Trace, leader: Label, begin_ms: float, end_ms: float
 ) -> Counter[tuple[str, bool]]:
     """Counts the messages sent in (begin_ms, end_ms], except those sent by the old leader.
 
     The keys are (message kind, whether the message was addressed to the old leader). Messages from
     a service to the old leader are not counted.
     """
-    trace = cluster.trace
     columns = trace._columns
     leader_id = trace.labels.index(leader) + 1  # the raw columns hold ids
     ends = [round(moment * 1e6) for moment in (begin_ms, end_ms)]
@@ -197,12 +199,10 @@ def _count_sent(
         columns[name][first:last] for name in ("kind", "node", "peer", "message_kind")
     )
     sent = (kind == trace._row_kinds.index("send")) & (node != leader_id)
-    sent &= (peer != leader_id) | (node <= cluster.protocol.nodes)
+    sent &= (peer != leader_id) | (node <= trace.nodes)
     names = trace.message_kinds
-    return Counter(
-        (names[what], bool(to == leader_id))
-        for what, to in zip(message[sent].tolist(), peer[sent].tolist(), strict=True)
-    )
+    counts = Counter(zip(message[sent].tolist(), (peer[sent] == leader_id).tolist(), strict=True))
+    return Counter({(names[what], to_dead): count for (what, to_dead), count in counts.items()})
 
 
 def first_messages(
@@ -215,7 +215,7 @@ def first_messages(
     protocol = subject.make(nodes, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
     agreed = agrees_within(cluster, patience_ms)
-    return {"sent": cluster.metrics["messages"]["sent"], "sent_censored": not agreed}
+    return {"sent": cluster._traffic()["sent"], "sent_censored": not agreed}
 
 
 def orders_to_try(nodes: int) -> list[list[int]]:

@@ -63,6 +63,13 @@ class Plan:
         return _PATIENCE * self.timeout_ms
 
 
+@functools.lru_cache(maxsize=4096)  # because all protocols of a comparison meet the same faults
+def _faults_of(
+    during: Callable[[FaultContext], dict[str, Any]], given: FaultContext
+) -> Mapping[str, Any]:
+    return during(given)
+
+
 class ProtocolBenchmark:
     """Takes the measurements of one protocol, and holds their results.
 
@@ -209,7 +216,7 @@ class ProtocolBenchmark:
         """Returns a function that builds the `FaultContext` for a run's seed."""
         plan = self._plan
         protocol = self.subject.make(plan.nodes)
-        actors, labels = actors_of(protocol), labels_of(protocol)
+        actors, labels = actors_of(protocol), tuple(labels_of(protocol))
         return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed, labels)
 
     def _measure_under_fault(
@@ -217,10 +224,11 @@ class ProtocolBenchmark:
     ) -> list[Measurement]:
         """Measures how well the protocol meets each requirement under one kind of fault."""
         plan, subject, context = self._plan, self.subject, self._fault_contexts(end_ms)
+        protocol = subject.make(plan.nodes)
         found = self._run_seeds(
             lambda seed: trial(
-                subject.make(plan.nodes),
-                during(context(seed)),
+                protocol,
+                _faults_of(during, context(seed)),
                 subject.network,
                 end_ms,
                 plan.patience_ms,

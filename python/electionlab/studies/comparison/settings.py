@@ -201,7 +201,7 @@ class Subject:
             options["nodes"] = nodes
         return self.protocol.replace(**options) if options else self.protocol
 
-    @property
+    @functools.cached_property
     def network(self) -> Network:
         """The network settings for all runs of this protocol."""
         return Network(one_way_delay_ms=DELAY_MS, fifo=self.about["needs_fifo"] or None)
