@@ -165,6 +165,22 @@ def test_a_sweep_does_not_resume_with_the_trials_of_another_build(
     assert both.cluster(1, 4).event_count == new["event_count"][4]
 
 
+def test_a_worker_runs_only_the_build_of_a_plugin_that_the_sweep_names(
+    library: Path, tmp_path: Path
+) -> None:
+    def built(mark: bytes) -> Any:
+        (tmp_path / "own.so").write_bytes(library.read_bytes() + mark)
+        return el.protocols.load_protocol(tmp_path / "own.so")(3)
+
+    with ProcessPoolExecutor(1, mp_context=get_context("spawn")) as pool:
+        for mark in (b"first", b"second"):
+            far = el.sweep(built(mark), trials=5, executor=pool)
+            assert far.digest == el.sweep(built(mark), trials=5).digest
+        overwritten, _ = built(b"third"), built(b"fourth")
+        with pytest.raises(ValueError, match="has been rebuilt"):
+            el.sweep(overwritten, trials=5, executor=pool)
+
+
 def test_a_plugin_cannot_reuse_a_built_in_name(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="called 'raft', like a built-in protocol"):
         el.protocols.load_protocol(build(tmp_path, lowest="raft"))

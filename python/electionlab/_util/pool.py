@@ -6,17 +6,27 @@ import contextlib
 import ctypes
 import math
 import multiprocessing
+import pickle
+import platform
 import queue
 import signal
 import threading
 import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor, wait
+from concurrent.futures import (
+    BrokenExecutor,
+    CancelledError,
+    Executor,
+    Future,
+    ThreadPoolExecutor,
+    wait,
+)
 from typing import Any, Generic, TypeVar
 
 from electionlab import _core
 from electionlab._util import progress, system
+from electionlab._util.validation import add_note
 
 Tag = TypeVar("Tag")
 
@@ -28,6 +38,12 @@ RECOUNT_S = 0.25
 POLL_S = 0.01
 #: How long a job may go on after its pool was closed, in seconds.
 GRACE_S = 0.5
+
+#: What helps if a worker has older or newer code than the process that sends it a job.
+RESTART_ADVICE = (
+    "Give all machines the same files, and start new workers. If you edited a module after this "
+    "process imported it, restart this process too"
+)
 
 #: In a worker process, the pools of which Ctrl-C has ended a job.
 _interrupted_pools: set[uuid.UUID] = set()
@@ -55,6 +71,17 @@ def _run_in_process(pool: uuid.UUID, function: Callable[..., Any], *args: Any) -
     finally:
         if is_deferred:
             signal.signal(signal.SIGINT, handler)
+
+
+def _run_pickled(call: bytes) -> Any:
+    try:
+        function, *args = pickle.loads(call)
+    except (ImportError, AttributeError) as error:
+        raise ValueError(
+            f"executor: a worker on {platform.node()} cannot load your code ({error}). Your "
+            f"modules must be installed there, or lie on its PYTHONPATH. {RESTART_ADVICE}"
+        ) from error
+    return function(*args)
 
 
 class Pool(Generic[Tag]):
@@ -101,19 +128,28 @@ class Pool(Generic[Tag]):
             self._executor = ThreadPoolExecutor(self._workers, "sweep")
         elif self.is_dask:
             self._client, self._counted_at = executor, -math.inf
-            self._executor = executor.get_executor(pure=False, retries=MAX_RETRIES)
+            self._executor = executor.get_executor(pure=False)
         else:
             self._workers = getattr(executor, "_max_workers", None) or system.usable_threads()
+
+    def _count_dask_workers(self) -> None:
+        if self.is_dask and time.monotonic() >= self._counted_at + RECOUNT_S:
+            self._workers = sum(self._client.nthreads().values())
+            self._counted_at = time.monotonic()
+            progress.show_status("" if self._workers else "waiting for a Dask worker")
+
+    @property
+    def workers(self) -> int:
+        """How many jobs can run at once. It is at least 1, even while a cluster has no worker."""
+        self._count_dask_workers()
+        # An adaptive cluster starts its first worker only when a job is waiting.
+        return max(1, self._workers)
 
     @property
     def slots(self) -> int:
         """How many jobs in flight keep the present workers busy."""
-        if self.is_dask and time.monotonic() >= self._counted_at + RECOUNT_S:
-            # An adaptive cluster starts its first worker only when a job is waiting.
-            self._workers = max(1, sum(self._client.nthreads().values()))
-            self._counted_at = time.monotonic()
         # A remote worker runs its second job while the result of its first is in flight.
-        return self._workers if self.is_local else 2 * self._workers
+        return self.workers if self.is_local else 2 * self.workers
 
     @property
     def busy(self) -> int:
@@ -125,7 +161,12 @@ class Pool(Generic[Tag]):
         call = (function, *args)
         if self.shares_memory:
             call = (self._run_until_closed, *call)
-        elif not self.is_dask:
+        elif self.is_dask:
+            import cloudpickle  # which comes with Dask
+
+            # Dask would unpickle the job in its scheduler too, which then needs the user's modules.
+            call = (_run_pickled, cloudpickle.dumps(call))
+        else:
             call = (_run_in_process, self._id, *call)
         self._submit(tag, call, 0)
 
@@ -172,14 +213,24 @@ class Pool(Generic[Tag]):
         try:
             future = self._finished.get(timeout=timeout_s)
         except queue.Empty:
+            self._count_dask_workers()
             return None
         if future not in self._in_flight:
             return None
         tag, call, losses = self._in_flight.pop(future)
-        if type(future.exception()).__name__ == "KilledWorker" and losses < MAX_RETRIES:
-            # The worker died, and Dask has used up its own retries.
+        error = future.exception()
+        # If a worker dies while its result is fetched, Dask reports an unrelated error. So any job
+        # that fails there gets a second try.
+        is_lost = type(error).__name__ == "KilledWorker"
+        if error is not None and losses < (MAX_RETRIES if is_lost else int(self.is_dask)):
             self._submit(tag, call, losses + 1)
             return None
+        if isinstance(error, BrokenExecutor):
+            add_note(
+                error,
+                "A worker also dies if it cannot import your function or class, for example from "
+                f"a notebook's cell, so keep those in a module. {RESTART_ADVICE}.",
+            )
         return tag, future
 
     def stop(self) -> None:

@@ -27,6 +27,7 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import loaded_class
 from electionlab.sweeps.leader_columns import LEADER_COLUMNS, to_id
 from electionlab.sweeps.points import Point, Work, at_text
+from electionlab.sweeps.workers import CodeCheck
 
 Columns = dict[str, npt.NDArray[Any]]
 Chunks = tuple[tuple[tuple[int, Columns], ...], ...]
@@ -44,11 +45,14 @@ STAGES = ("detection_ms", "elected_ms", "followed_ms", "agreed_ms")
 #: applies on local threads. LONG_S applies if batches go to another executor or are saved to a
 #: journal file, because each batch then has more overhead.
 SHORT_S, LONG_S = 0.04, 0.4
-#: A sweep runs the trials of each parameter combination in batches. The first batch has
-#: FIRST_TRIALS trials. Each later batch is at most GROWTH times as large as the largest batch so
-#: far.
-FIRST_TRIALS, GROWTH = 16, 8
-MAX_TRIALS = 1_000_000
+#: On a large cluster, batches get longer, so that no more than this many end each second. That is
+#: half of what a Dask scheduler can handle.
+BATCHES_PER_S = 125
+#: The time of a trial until one was measured. It is that of a fast trial, because a batch with too
+#: many trials stops early, whereas many small batches keep the scheduler busy.
+FAST_TRIAL_S = 4e-6
+#: The largest batch, which needs about 400 MB while it runs.
+MAX_TRIALS = 2_000_000
 #: After Ctrl-C, a sweep waits up to this many seconds for the trials that are still running.
 LAST_S = 0.06
 
@@ -132,12 +136,14 @@ def run_chunk(
     trials: int,
     metrics: tuple[str, ...] | None,
     where: str = "",
+    limit_s: float = math.inf,
     is_stopped: Callable[[], bool] = lambda: False,
 ) -> tuple[Columns, float]:
     """Runs a range of trials that share the same parameter values.
 
     Executors call this function, possibly in another process. An error in a trial gets a note
-    with the number of the trial and with ``where``, which names the point.
+    with the number of the trial and with ``where``, which names the point. The batch stops early
+    after ``limit_s`` seconds, but not before it has finished a trial.
 
     Returns:
         The requested columns for the finished trials, and the elapsed time in seconds.
@@ -150,7 +156,7 @@ def run_chunk(
     def keep_going(finished: int) -> bool:
         nonlocal trial
         trial = first + finished
-        return not is_stopped()
+        return not (is_stopped() or (finished and time.perf_counter() > started + limit_s))
 
     try:
         if work.function is not None:
@@ -178,6 +184,8 @@ def run_chunk(
             table[HAD_SPLIT_BRAIN] = (table[SPLIT_BRAIN] > 0).view(np.uint8)
             kept.add(HAD_SPLIT_BRAIN)
         table = {name: column.copy() for name, column in table.items() if name in kept}
+    elif size_of(table) < trials:
+        table = {name: column.copy() for name, column in table.items()}  # frees the unused rows
     return table, time.perf_counter() - started
 
 
@@ -220,7 +228,6 @@ class Progress:
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)
     running: int = 0
     seconds_per_trial: float = 0.0
-    last_trials: int = 0
 
     def plan(self) -> None:
         """Recomputes the ranges of trials that still have to run.
@@ -244,25 +251,27 @@ class Progress:
             work.run(seed=0, first=0, trials=0)
         return time.perf_counter() - started
 
-    def take(self, wanted_s: float) -> tuple[int, int]:
+    def take(self, wanted_s: float, share: int) -> tuple[int, int, float]:
         """Reserves a batch of trials that should take about ``wanted_s`` seconds to run.
 
-        Returns the number of the first trial and the number of trials.
+        While their speed is unknown, it has about ``share`` trials at most, so that slow trials
+        reach all workers. Returns the first trial, the number of trials, and the time after which
+        the batch should stop early.
         """
         first, left = self.open_ranges.pop(0)
-        played = self.point.work is not None and self.point.work.function is not None
-        limit = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
-        if min(left, limit) * self.seconds_per_trial > wanted_s:
-            # Fewer trials do not shorten the setup, so it must remain a small part of a batch.
-            wanted_s = max(wanted_s, 5 * self._setup_s)
-            limit = min(limit, max(1, int(wanted_s / self.seconds_per_trial)))
-        count = min(left, limit, MAX_TRIALS)
-        if left - count < count // 4:
-            count = left
+        if not self.seconds_per_trial:
+            size, limit_s = min(share, wanted_s / FAST_TRIAL_S), wanted_s
+        else:
+            if left * self.seconds_per_trial > wanted_s:
+                # Fewer trials do not shorten the setup, so it must remain a small part of a batch.
+                wanted_s = max(wanted_s, 5 * self._setup_s)
+            # Stopping wastes the trial that is running, so it is kept for a bad estimate.
+            size, limit_s = wanted_s / self.seconds_per_trial, 4 * max(wanted_s, LONG_S)
+        count = min(MAX_TRIALS, math.ceil(left / max(1, round(left / size))))
         if count < left:
             self.open_ranges.insert(0, (first + count, left - count))
         self.running += 1
-        return first, count
+        return first, count, limit_s
 
 
 def size_of(columns: Columns) -> int:
@@ -298,15 +307,22 @@ class Runner:
     ) -> None:
         self.pool: Pool[tuple[Progress, int, int]] = Pool(executor, threads)
         self.metrics = metrics
-        self.wanted_s = LONG_S if saving or not self.pool.is_local else SHORT_S
+        self._shortest_s = LONG_S if saving or not self.pool.is_local else SHORT_S
+        self._checks: dict[str, CodeCheck] = {}
 
-    def submit(self, progress: Progress, first: int, count: int) -> None:
-        """Submits ``count`` trials, starting with trial number ``first``, as one batch."""
-        point = progress.point
-        args: list[Any] = [point.work, point.seed, first, count, self.metrics, at_text(point)]
+    def submit(self, progress: Progress, unfinished: int) -> None:
+        """Submits a point's next batch. ``unfinished`` counts the trials of the whole sweep."""
+        point, workers = progress.point, self.pool.workers
+        wanted_s = max(self._shortest_s, workers / BATCHES_PER_S)
+        first, count, limit_s = progress.take(wanted_s, max(1, unfinished // workers))
+        tag = progress, first, count
+        args = point.work, point.seed, first, count, self.metrics, at_text(point), limit_s
         if self.pool.shares_memory:
-            args.append(self.pool.stopping.is_set)
-        self.pool.submit((progress, first, count), run_chunk, *args)
+            self.pool.submit(tag, run_chunk, *args, self.pool.stopping.is_set)
+        else:
+            if point.code not in self._checks:
+                self._checks[point.code] = CodeCheck(point)
+            self.pool.submit(tag, self._checks[point.code].run, run_chunk, *args)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:
         """Waits for a batch of trials to finish, and returns its result.
@@ -330,7 +346,6 @@ class Runner:
         done = size_of(columns)
         if done:
             progress.seconds_per_trial = seconds / done
-            progress.last_trials = max(progress.last_trials, done)
         return progress, first, count, columns, seconds
 
 

@@ -5,16 +5,19 @@ from __future__ import annotations
 import contextlib
 import multiprocessing
 import re
-import subprocess
 import sys
+import threading
 from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import psutil
 import pytest
 
 import electionlab as el
+from bench.dask_sweeps import simulate
+from electionlab.sweeps import chunks
 from tests.support import ROOT
 from tests.waiting import DEADLINE_S, wait_until
 
@@ -55,7 +58,8 @@ class ReversingExecutor(Executor):
         return future
 
 
-def test_any_order__from_chunks_gives_the_same_result() -> None:
+def test_any_order_of_chunks_gives_the_same_result(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("electionlab.sweeps.chunks.MAX_TRIALS", 1)
     late = ReversingExecutor(fails=False)
     late._max_workers = 2  # type: ignore[attr-defined]
     assert run(executor=late, trials=64).digest == run(trials=64).digest
@@ -69,6 +73,54 @@ def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path
     with pytest.raises(OSError, match="the worker is gone"):
         run(executor=late, save=path, resume=True)
     assert run(save=path, resume=True).digest == run().digest
+
+
+@pytest.mark.parametrize("workers", [2, 16, 64, 256, 1000])
+def test_a_short_sweep_needs_about_one_task_per_worker(workers: int) -> None:
+    tasks, _ = simulate(workers, points=10, trials=10_000, trial_s=6e-6)
+    assert tasks <= 1.1 * workers + 12
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("trial_s", [6e-6, 1e-3, 1.0])
+def test_a_scheduler_with_250_tasks_a_second_feeds_1000_workers(trial_s: float) -> None:
+    trials = round(6000 / trial_s)  # ten minutes for each worker
+    tasks, seconds = simulate(1000, points=100, trials=trials, trial_s=trial_s)
+    assert tasks / 600 < 250
+    assert seconds < 660
+
+
+def test_a_few_slow_trials_use_all_threads() -> None:
+    all_running = threading.Barrier(4, timeout=DEADLINE_S)
+    slow = el.experiments.custom(lambda cluster: {"place": all_running.wait()})
+    assert sorted(run(over=(), experiment=slow, trials=4, threads=4)["place"]) == [0, 1, 2, 3]
+    assert simulate(16, points=1, trials=16, trial_s=60)[1] < 61
+
+
+@pytest.mark.parametrize(
+    "experiment",
+    [
+        el.experiments.cold_start(until="horizon", horizon_ms=600_000),
+        el.experiments.custom(count_events, until_ms=300),
+        el.experiments.watch(),
+    ],
+    ids=lambda experiment: experiment.kind,
+)
+def test_a_batch_that_is_out_of_time_returns_its_first_trials(experiment: Any) -> None:
+    first = el.sweep(el.HeartbeatElection(2), experiment=experiment, trials=1)
+    point = first.points[0]
+    assert point.work is not None
+    columns, _ = chunks.run_chunk(point.work, point.seed, 0, 100_000, None, limit_s=0)
+    assert 1 <= chunks.size_of(columns) < 100_000
+    assert all(column.base is None for column in columns.values())
+
+
+def test_batches_that_stop_early_change_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    custom = el.experiments.custom(count_events, until_ms=300)
+    whole = run(experiment=custom, trials=30)
+    for name, seconds in (("SHORT_S", 1e-9), ("FAST_TRIAL_S", 1e-12), ("BATCHES_PER_S", 1e12)):
+        monkeypatch.setattr(chunks, name, seconds)
+    assert run(experiment=custom, trials=30, threads=7).digest == whole.digest
 
 
 @pytest.mark.slow
@@ -94,6 +146,17 @@ def test_many_small_sweeps_at_once_end_with_the_same_result() -> None:
 def test_threads_of_an_executor_give_the_same_result() -> None:
     with ThreadPoolExecutor(2) as pool:
         assert run(executor=pool).digest == run().digest
+
+
+@pytest.mark.slow
+def test_a_result_that_dask_loses_with_its_worker_is_computed_again() -> None:
+    lost: Future[Any] = Future()
+    lost.set_exception(ValueError("not enough values to unpack"))  # as Dask's executor reports it
+    with ThreadPoolExecutor(1) as pool:
+        first = [lost]
+        client = mock.Mock(nthreads=lambda: {"worker": 1})
+        client.get_executor().submit = lambda *call: first.pop() if first else pool.submit(*call)
+        assert run(executor=client, trials=9).digest == run(trials=9).digest
 
 
 @pytest.mark.slow
@@ -128,32 +191,39 @@ def test_the_guides_dask_workers_may_join_late_and_die(
     monkeypatch.setattr("electionlab.sweeps.chunks.MAX_TRIALS", 300)
     with contextlib.ExitStack() as stack:
 
-        def start(command: str) -> subprocess.Popen[bytes]:
-            process = stack.enter_context(
-                subprocess.Popen([sys.executable, "-m", *command.split()])
-            )
-            stack.callback(process.kill)
+        def start(command: str) -> psutil.Popen:
+            process = stack.enter_context(psutil.Popen([sys.executable, "-m", *command.split()]))
+            stack.callback(kill, process)
             return process
+
+        def kill(process: psutil.Popen) -> None:
+            with contextlib.suppress(psutil.NoSuchProcess):
+                for each in (process, *process.children(recursive=True)):
+                    with contextlib.suppress(psutil.NoSuchProcess):
+                        each.kill()
 
         start(scheduler)
         wait_until(Path("dask.json").exists, "the scheduler listens")
         stack.enter_context(dask.config.set({"distributed.comm.timeouts.connect": DEADLINE_S}))
         client = stack.enter_context(Client(scheduler_file="dask.json"))
-        workers: list[subprocess.Popen[bytes]] = []
+        workers: list[psutil.Popen] = []
         submit = mock.Mock(wraps=client.submit)
         monkeypatch.setattr(client, "submit", submit)
         submitted: list[int] = []
+        statuses: list[str] = []
+        monkeypatch.setattr("electionlab._util.progress.show_status", statuses.append)
 
         def join_and_die(done: int, planned: int) -> None:
             submitted.append(submit.call_count)
             if not workers:
-                workers.extend(start(f"{worker} --nthreads 3") for _ in range(2))
-                client.wait_for_workers(2, DEADLINE_S)
+                workers.extend(start(worker) for _ in range(2))
+                client.wait_for_workers(4, DEADLINE_S)
             elif done > planned // 8:
-                workers[0].kill()
+                kill(workers[0])
 
         far = run(executor=client, progress=join_and_die, save="run.journal")
-        assert submitted[:2] == [2, 12]  # two batches for each thread
+        assert submitted[:2] == [2, 8]  # two batches for each thread
+        assert (bool(statuses[0]), statuses[-1]) == (True, "")  # The bar said why it waited.
         assert run(executor=client.get_executor(), trials=20).digest == run(trials=20).digest
         exec(local + remote, {"el": el})
     near = run()

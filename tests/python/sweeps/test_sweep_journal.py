@@ -116,6 +116,9 @@ def test_a_truncated_journal_resumes_to_the_same_result(
 KILLER = """
 import os, signal, sys, time
 from tests.python.sweeps.test_sweep_journal import MANY, run
+from electionlab.sweeps import chunks
+chunks.MAX_TRIALS = MANY // 10
+run(trials=1)
 for line in sys.stdin:
     child = os.fork()
     if child == 0:

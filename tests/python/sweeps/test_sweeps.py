@@ -95,7 +95,7 @@ def test_chunks_threads_and_executors_change_nothing(
 ) -> None:
     over = {"election_timeout_ms": RANGES, "nodes": [3, 5]}
     for size in (1, 7, 1000):
-        monkeypatch.setattr("electionlab.sweeps.chunks.FIRST_TRIALS", size)
+        monkeypatch.setattr("electionlab.sweeps.chunks.MAX_TRIALS", size)
         assert raft(over, threads=2).digest == whole.digest
     with ThreadPoolExecutor(3) as pool:
         assert raft(over, executor=pool).digest == whole.digest
@@ -380,7 +380,7 @@ def test_a_sweep_stops_at_the_requested_precision_whatever_the_chunk_size(
     assert counts[0] in (100, 200, 400, 800, 1600, 3200)
     assert result[0].estimate("agreed_ms").relative_half_width <= 0.02
     assert counts[1] == 6000  # the cap: the median lies where few trials are
-    monkeypatch.setattr("electionlab.sweeps.chunks.FIRST_TRIALS", 64)
+    monkeypatch.setattr("electionlab.sweeps.chunks.MAX_TRIALS", 64)
     with pytest.warns(el.types.UsageWarning, match="max_trials"):
         again = raft(over, until=until, trials=100, threads=3)
     assert (again.trials, again.digest) == (counts, result.digest)

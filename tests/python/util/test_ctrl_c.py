@@ -257,7 +257,10 @@ def test_an_interrupted_tail_is_a_lower_bound() -> None:
     assert (found.repetitions, found.at_least) == (16, True)
 
 
-def test_an_interrupted_study_of_detectors_keeps_only_finished_rows() -> None:
+def test_an_interrupted_study_of_detectors_keeps_only_finished_rows(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("electionlab.sweeps.chunks.MAX_TRIALS", 20)
     how: dict[str, Any] = {"trials": 100, "observe_ms": 1000, "threads": 1}
     study = el.studies.detector_curve
     found = interrupted(study, {"fixed": [100, 200]}, progress=press_at(101), **how)

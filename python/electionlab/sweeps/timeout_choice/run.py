@@ -64,6 +64,7 @@ from electionlab.sweeps.timeout_choice.choice import (
     choose,
     verdict,
 )
+from electionlab.sweeps.workers import CodeCheck
 
 if TYPE_CHECKING:
     import os
@@ -302,7 +303,6 @@ class _Search:
         waiting, planned, job = list(points), self.finished + len(points), silences.Job()
         contenders = self._contenders(UNDECIDED, ACCEPTABLE)
         threads = math.ceil(pool.slots / len(points)) if pool.is_local else 1
-        where = (threads, job) if pool.shares_memory else (threads,)
         errors = []
         try:
             while waiting or pool.busy:
@@ -313,7 +313,11 @@ class _Search:
                     high = min(rough.high, rough.high_within_samples) if rough else 0
                     matters = point in contenders and high >= self.limit / 2
                     work = self.job(point, rough=rough is None, counts_long=matters)
-                    pool.submit(point, spurious.estimate_rate, *work, *where)
+                    if pool.shares_memory:
+                        pool.submit(point, spurious.estimate_rate, *work, threads, job)
+                    else:
+                        check = CodeCheck(self.sweep.points[point])
+                        pool.submit(point, check.run, spurious.estimate_rate, *work, threads)
                 if ended := pool.next(POLL_S):
                     point, future = ended
                     if point in self.rates:
@@ -325,7 +329,8 @@ class _Search:
                         errors.append(error)
                     self.finished += 1
                 self.on_progress(self.finished, planned)
-                show_status(f"{job.trials:,} trials" if job.trials else "")
+                if pool.shares_memory:
+                    show_status(f"{job.trials:,} trials" if job.trials else "")
         finally:
             job.stop.set()
         if len(errors) == len(self.sweep) and not any(one.censored for one in self.failovers):

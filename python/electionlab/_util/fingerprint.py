@@ -1,0 +1,195 @@
+"""Hashes of the user's code that two processes can compare, with one hash for each name.
+
+`code_hash` does not serve for this. It changes with anything that might matter, such as the
+contents of a cache or the version of NumPy, in which two processes with the same code may differ.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import dis
+import functools
+import os
+import sys
+import types
+from collections.abc import Mapping, Sequence
+from pathlib import PurePath
+from typing import Any
+
+import numpy as np
+
+from electionlab._util import code_hash
+from electionlab._util.labels import is_graph
+
+# The packages whose objects are plain values. Others, such as a logger, belong to their process.
+_VALUE_PACKAGES = frozenset({
+    "argparse", "array", "builtins", "collections", "datetime", "decimal", "electionlab",
+    "fractions", "functools", "operator", "pathlib", "re", "types",
+})  # fmt: skip
+_ADDING_METHODS = frozenset({"add", "append", "extend", "insert", "setdefault", "update"})
+
+
+@dataclasses.dataclass(frozen=True)
+class Fingerprint:
+    """Describes some functions, classes or objects, and the user's code that they reach.
+
+    Attributes:
+        code: The hashes of the functions, by "module:name". Several lambdas can share a name.
+        variables: The hashes of the global variables, class attributes, defaults and closures.
+        packages: The top-level packages and modules that count as the user's.
+    """
+
+    code: dict[str, set[str]]
+    variables: dict[str, set[str]]
+    packages: set[str]
+
+
+def fingerprint(roots: Sequence[Any], like: Fingerprint | None = None) -> Fingerprint:
+    """Returns the fingerprint of ``roots``, without the global variables that their code writes.
+
+    With ``like``, it covers the same packages and variables as that one from another process.
+    """
+    walk = _Walk(roots, like)
+    code_hash.code_hash(roots, walk.parts)  # Their data travels by value, so it is not compared.
+    for name, value in walk.waiting:  # The loop also sees what the hashing appends.
+        if name in like.variables if like else name not in walk.written:
+            walk.found.variables.setdefault(name, set()).add(code_hash.code_hash(value, walk.parts))
+    for name in () if like else walk.written:
+        walk.found.variables.pop(name, None)
+    return walk.found
+
+
+def _module_name(name: object) -> str:
+    # A worker of `multiprocessing` imports the script under another name.
+    return "__main__" if name == "__mp_main__" else str(name)
+
+
+def _package(module: object) -> str:
+    return _module_name(module).partition(".")[0]
+
+
+class _Walk:
+    """Visits each of the user's functions and classes once, and queues the variables they use."""
+
+    def __init__(self, roots: Sequence[Any], like: Fingerprint | None) -> None:
+        # The package of a swept class or function is the user's, even if pip has installed it.
+        owners = [each for root in roots for each in getattr(root, "__mro__", [root])]
+        packages = {_package(getattr(each, "__module__", "builtins")) for each in owners}
+        packages -= {"electionlab", *sys.stdlib_module_names}
+        self.found = Fingerprint({}, {}, like.packages if like else packages)
+        self.waiting: list[tuple[str, Any]] = []
+        self.written: set[str] = set()
+        self._finds_packages = like is None
+        self._visited: set[Any] = set()
+
+    def _is_users(self, module: str) -> bool:
+        if self._finds_packages and not code_hash.installed_version(module):
+            self.found.packages.add(_package(module))
+        return _package(module) in self.found.packages
+
+    def _is_new(self, key: Any) -> bool:
+        is_new = key not in self._visited
+        self._visited.add(key)
+        return is_new
+
+    def parts(self, item: Any) -> list[Any]:
+        """Returns what stands for ``item`` in the hash of a variable."""
+        if isinstance(item, types.FunctionType):
+            return self._function_parts(item)
+        if isinstance(item, type):
+            return self._class_parts(item)
+        if isinstance(item, types.ModuleType):
+            return [_module_name(item.__name__)]
+        kind = type(item)
+        if dataclasses.is_dataclass(item):
+            return [kind, *(getattr(item, field.name, None) for field in dataclasses.fields(item))]
+        if is_graph(item):
+            return [list(item.nodes(data=True)), list(item.edges(data=True))]
+        if _package(kind.__module__) in ("numpy", "pandas") and hasattr(item, "__array__"):
+            array = np.asarray(item)
+            return [array.shape, array.tolist() if array.dtype.hasobject else array.tobytes()]
+        if _package(kind.__module__) in _VALUE_PACKAGES or self._is_users(kind.__module__):
+            return code_hash.behaviour_parts(item)
+        return self._library_parts(item)
+
+    def _library_parts(self, item: Any) -> list[Any]:
+        """Returns the name of a library's function, and the user's function that it decorates."""
+        if not callable(item):
+            return []
+        inner = getattr(item, "__dict__", {}).get("__wrapped__")
+        is_users = self._is_users(getattr(inner, "__module__", "builtins"))
+        return [getattr(item, "__name__", None), inner if is_users else None]
+
+    def _class_parts(self, kind: type) -> list[Any]:
+        if self._is_users(kind.__module__) and self._is_new(kind):
+            name = f"{_module_name(kind.__module__)}:{kind.__name__}"
+            # Cloudpickle rebuilds a class with other special attributes, such as its `__slots__`.
+            own = {
+                key: value
+                for key, value in code_hash.own_attributes(kind)
+                if isinstance(value, types.FunctionType) or not (key[0] == key[-1] == "_")
+                if not isinstance(value, types.MemberDescriptorType)
+            }
+            self.waiting.append((name, (kind.__bases__, sorted(own))))
+            self.waiting += [(f"{name}.{key}", value) for key, value in own.items()]
+        return [kind.__name__]
+
+    def _function_parts(self, function: types.FunctionType) -> list[Any]:
+        module, code = function.__globals__.get("__name__", ""), function.__code__
+        if not self._is_users(module):
+            return self._library_parts(function)
+        if self._is_new(function):
+            name = f"{_module_name(module)}:{function.__qualname__}"
+            self.found.code.setdefault(name, set()).add(code_hash.code_hash(code))
+            arguments = reversed(code.co_varnames[: code.co_argcount])
+            held = code_hash.closure_of(function)
+            held |= zip(arguments, reversed(function.__defaults__ or ()), strict=False)
+            held |= (function.__kwdefaults__ or {}) | vars(function)
+            self.waiting += [(f"{name}.{key}", value) for key, value in held.items()]
+            self.written |= {f"{name}.{key}" for key in _written_names(code)}
+            for namespace, key in code_hash.used_globals(function, self._is_users):
+                self._queue_global(namespace, key, is_written=key in _written_names(code))
+        return [code]
+
+    def _queue_global(self, namespace: Mapping[str, Any], key: str, *, is_written: bool) -> None:
+        name, value = f"{_module_name(namespace.get('__name__'))}:{key}", namespace[key]
+        if value is None or (type(value) in (dict, list, set) and not value):
+            # The initializer of a pool may fill this variable, although no trial calls it.
+            functions = [f for f in list(namespace.values()) if isinstance(f, types.FunctionType)]
+            is_written |= any(key in _written_names(each.__code__) for each in functions)
+        if is_written and not isinstance(value, (type, types.ModuleType)):
+            self.written.add(name)
+        if not key.startswith("__") and self._is_new((name, id(value))):
+            if isinstance(value, (str, PurePath)):
+                # A path that is derived from `__file__` differs between machines.
+                value = str(value).removeprefix(os.path.dirname(namespace.get("__file__") or ""))
+            self.waiting.append((name, value))
+
+
+@functools.lru_cache(maxsize=1024)
+def _written_names(code: types.CodeType) -> frozenset[str]:
+    """Returns each ``x`` for which a function has ``global x``, ``x[k] = v`` or ``x.append``."""
+    steps = list(code_hash.instructions(code))
+    return frozenset(
+        step.argval
+        for at, step in enumerate(steps)
+        if step.opname == "STORE_GLOBAL"
+        or (
+            step.opname.startswith(("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_ATTR"))
+            and _adds_to_loaded_value(steps[at + 1 :])
+        )
+    )
+
+
+def _adds_to_loaded_value(steps: Sequence[dis.Instruction]) -> bool:
+    """Whether these instructions add an item to the value that is on top of the stack."""
+    if steps[0].opname in ("LOAD_ATTR", "LOAD_METHOD"):
+        return steps[0].argval in _ADDING_METHODS
+    above = 0
+    for step in steps:
+        if step.opname == "STORE_SUBSCR":
+            return above == 1  # only the key
+        above += dis.stack_effect(step.opcode, step.arg, jump=False)
+        if above <= 0:
+            break
+    return False
