@@ -57,6 +57,10 @@ class UntrustedFileError(ValueError):
     """Raised if an untrusted file is rejected. The message says why, but omits the file's name."""
 
 
+class TooLargeError(UntrustedFileError):
+    """Raised if a file exceeds a limit on its size. Such a file may well be intact."""
+
+
 # --- reading --------------------------------------------------------------------------------------
 
 
@@ -80,7 +84,7 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
         if len(data) > found.st_size:  # the file has grown
             data += file.read(limit + 1 - len(data))
     if found.st_size > limit or len(data) > limit:
-        raise UntrustedFileError(f"larger than {limit / 1e6:g} MB")
+        raise TooLargeError(f"larger than {limit / 1e6:g} MB")
     return _unpack_gzip(data, limit) if data[:2] == b"\x1f\x8b" else data
 
 
@@ -109,15 +113,15 @@ def read_text(path: str | os.PathLike[str], limit: int = MAX_TEXT) -> bytes:
     return data
 
 
-def parse_json(text: bytes) -> Any:
+def parse_json(text: bytes, max_values: int = MAX_VALUES) -> Any:
     """Parses one JSON value, with limits on its size and depth.
 
     Raises:
         ValueError: The text is not JSON, is too large or is nested too deeply. Also raised for a
             number that is not finite, a duplicate key or invalid Unicode.
     """
-    if sum(map(text.count, (b",", b":", b"[", b"{"))) > MAX_VALUES:
-        raise ValueError(f"more than {MAX_VALUES:,} values")
+    if sum(map(text.count, (b",", b":", b"[", b"{"))) > max_values:
+        raise TooLargeError(f"more than {max_values:,} values")
     check_nesting(text)
     return check_depth(
         json.loads(text.decode(), parse_constant=_reject_constant, object_pairs_hook=_unique_keys)
@@ -184,7 +188,7 @@ def _unpack_gzip(data: bytes, limit: int) -> bytes:
     except (OSError, zlib.error) as error:
         raise UntrustedFileError(f"a damaged gzip file ({error})") from None
     if len(unpacked) > limit:
-        raise UntrustedFileError(f"larger than {limit / 1e6:g} MB when it is unpacked")
+        raise TooLargeError(f"larger than {limit / 1e6:g} MB when it is unpacked")
     return unpacked
 
 
@@ -279,19 +283,22 @@ def shown(text: object, limit: int = 1000) -> str:
     )
 
 
-def check_printable(what: str, value: Any) -> None:
-    """Checks that all strings in a nested value are printable and at most 1000 characters long.
+def check_printable(what: str, value: Any, limit: int = 1000) -> None:
+    """Checks that all strings in a nested value are printable and no longer than ``limit``.
 
     Raises:
-        ValueError: A string is unprintable or too long. The message begins with ``what``.
+        UntrustedFileError: A string is unprintable or too long. The message begins with ``what``.
     """
     if isinstance(value, dict):
         value = [*value, *value.values()]
     if isinstance(value, list):
         for inner in value:
-            check_printable(what, inner)
-    elif isinstance(value, str) and shown(value) != value:
-        raise ValueError(f"{what}: {value!r}: must be plain text of at most 1000 characters")
+            check_printable(what, inner, limit)
+    elif isinstance(value, str) and shown(value, limit) != value:
+        allowed = (
+            f"of at most {limit} characters" if len(value) > limit else "without control codes"
+        )
+        raise UntrustedFileError(f"{what}: {value!r}: must be plain text {allowed}")
 
 
 def for_spreadsheet(text: str) -> str:

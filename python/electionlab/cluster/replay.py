@@ -75,8 +75,8 @@ def replayed(
     size.
 
     Raises:
-        ReplayError: The file is intact, but does not replay.
-        TraceError: The file contradicts itself or exceeds the limits, or ``protocol`` is wrong.
+        ReplayError: The file is intact, but does not replay within the limits.
+        TraceError: The file contradicts itself, or ``protocol`` is wrong.
     """
     recipe = _read_recipe(file)
     limit = ReplayLimit(len(file.rows))
@@ -85,7 +85,7 @@ def replayed(
         cluster = limit.run(cluster_type._from_recipe, recipe, protocol, comparison.poll)
         limit.run(comparison.end, cluster)
     except UntrustedFileError as error:
-        raise TraceError(f"{file.name}: {error}") from None
+        raise ReplayError(f"{file.name}: {error}") from None
     except Exception as error:
         what = f"{error} is missing" if isinstance(error, KeyError) else shown(error)
         asked = [recipe["protocol"].get(entry) for entry in ("name", "in_python")]

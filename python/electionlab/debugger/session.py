@@ -122,7 +122,7 @@ class Session:
     def _export_file(self, request: Mapping[str, Any]) -> dict[str, Any]:
         what = request.get("what")
         if what == "trace":
-            return {"text": "\n".join([*self._whole_trace()._file_lines(), ""])}
+            return {"text": self._whole_trace()._file_text()}
         if what == "html":
             run = self.saved()
             return {"text": page_of(run.title, [run])}

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import itertools
 import json
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -17,6 +18,7 @@ import numpy as np
 from electionlab._util import untrusted
 from electionlab._util.files import replacing
 from electionlab._util.optional import require
+from electionlab._util.validation import UsageWarning, user_stacklevel
 from electionlab.sweeps import tables
 from electionlab.sweeps.censoring import lower_bounds
 from electionlab.sweeps.chunks import FLAGS, Columns, concatenate_read_only
@@ -37,6 +39,8 @@ _CHECKSUM_KEY = b"electionlab.sha256"
 _METADATA_KEY = b"electionlab.sweep"
 #: `write` converts and writes this many trials at a time.
 _ROW_GROUP = 1 << 17
+#: The characters in one column of a loaded result's table, which pads each label to the longest.
+_MAX_LABEL_COLUMN = 10**8
 
 
 def metadata(result: Sweep) -> dict[str, Any]:
@@ -95,6 +99,17 @@ def write(result: Sweep, target: Path) -> None:
     ):
         for table in itertools.chain([first], groups):
             writer.write_table(table.cast(schema))
+    try:
+        if target.is_file():
+            with _opened(target) as file:
+                _read_footer(file, target.stat().st_size)
+    except (ValueError, OSError) as error:
+        warnings.warn(
+            f"{target.name} was written, but read_parquet will refuse it "
+            f"({untrusted.shown(error, 300)}). pandas.read_parquet can read its trials",
+            UsageWarning,
+            stacklevel=user_stacklevel(),
+        )
 
 
 def _footer(result: Sweep) -> dict[bytes, bytes]:
@@ -143,6 +158,11 @@ def read(cls: type[Sweep], source: Path) -> Sweep:
     untrusted.require_regular_file(source.stat(), source)
     try:
         return _load(cls, source)
+    except untrusted.UntrustedFileError as error:
+        raise ValueError(
+            f"path={str(source)!r}: was not read, because it may not be safe to load "
+            f"({untrusted.shown(error, 300)}). If you trust it, read it with pandas.read_parquet"
+        ) from None
     except (
         pa.ArrowException,
         OSError,
@@ -163,11 +183,9 @@ def read(cls: type[Sweep], source: Path) -> Sweep:
 def _load(cls: type[Sweep], source: Path) -> Sweep:
     """Loads the file. If it is damaged, any step may fail with an error of its own."""
     file_bytes = source.stat().st_size
-    schema, table = _read_table(source, file_bytes)
-    footer = schema.metadata or {}
-    about = unpack(untrusted.parse_json(footer[_METADATA_KEY]))
-    if about["format"] != _FORMAT_VERSION:
-        raise ValueError(f"has format {about['format']}, not {_FORMAT_VERSION}")
+    with _opened(source) as file:
+        schema, about = file.schema_arrow, _read_footer(file, file_bytes)
+    footer, table = schema.metadata, _read_table(source, schema)
     points = [_read_point(saved) for saved in about["points"]]
     columns = _read_metrics(table, schema.names, points)
     result = cls._from_chunks(
@@ -190,23 +208,45 @@ def _load(cls: type[Sweep], source: Path) -> Sweep:
     return result
 
 
-def _read_table(source: Path, file_bytes: int) -> tuple[pa.Schema, pa.Table]:
-    """Returns the schema of the whole file, and the columns that are safe to load."""
-    require("pyarrow")
-    import pyarrow as pa
+def _opened(source: Path, **options: Any) -> Any:
+    """Opens a Parquet file, whose footer may be as large as the file itself."""
     from pyarrow import parquet
 
-    _check_unpacked_size(parquet.read_metadata(source), file_bytes)
+    limit = min(max(source.stat().st_size, untrusted.MAX_BYTES), 2**31 - 1)
+    return parquet.ParquetFile(
+        source, thrift_string_size_limit=limit, page_checksum_verification=True, **options
+    )
+
+
+def _read_footer(file: Any, file_bytes: int) -> dict[str, Any]:
+    """Returns the `metadata` of an open file, if the file is safe to load and to print."""
+    _check_unpacked_size(file.metadata, file_bytes)
+    schema = file.schema_arrow
+    untrusted.check_printable("a column", schema.names)
+    text = (schema.metadata or {})[_METADATA_KEY]
+    about = untrusted.parse_json(text, untrusted.MAX_VALUES + file_bytes // 4)
+    if about["format"] != _FORMAT_VERSION:
+        raise ValueError(f"has format {about['format']}, not {_FORMAT_VERSION}")
+    # A label can be long, as that of a graph is, or have two lines for a legend.
+    limit = 1000 + _MAX_LABEL_COLUMN // max(1, len(about["points"]))
+    for point in about["points"]:
+        for name, value in point["values"].items():
+            if isinstance(value, str):
+                point["values"][name] = untrusted.shown(value, limit)
+    untrusted.check_printable("a name", about | {"samples": None}, limit)
+    return unpack(about)
+
+
+def _read_table(source: Path, schema: pa.Schema) -> pa.Table:
+    """Returns the columns that are safe to load."""
+    import pyarrow as pa
+
     # Read only the numeric columns, because a malicious file could exhaust the memory with one long
     # string that is repeated in every row. Labels are read as a dictionary.
-    schema = parquet.read_schema(source)
-    untrusted.check_printable("a column", schema.names)
     texts = [f.name for f in schema if f.name in LEADER_COLUMNS and f.type == pa.string()]
     wanted = [f.name for f in schema if pa.types.is_primitive(f.type) or f.name in texts]
-    table = parquet.read_table(
-        source, columns=wanted, read_dictionary=texts, page_checksum_verification=True
-    )
-    return schema, table
+    with _opened(source, read_dictionary=texts) as file:
+        return file.read(wanted)
 
 
 def _check_unpacked_size(footer: Any, file_bytes: int) -> None:
@@ -214,10 +254,12 @@ def _check_unpacked_size(footer: Any, file_bytes: int) -> None:
     groups = [footer.row_group(k) for k in range(footer.num_row_groups)]
     rows = max(footer.num_rows, sum(group.num_rows for group in groups))
     if rows * footer.num_columns * 8 > 10**9 + 1000 * file_bytes:
-        raise ValueError(f"{rows:,} trials are too many for a file of its size")
+        raise untrusted.TooLargeError(f"{rows:,} trials are too many for a file of its size")
     unpacked = sum(group.total_byte_size for group in groups)
     if unpacked > untrusted.MAX_BYTES + 1000 * file_bytes:
-        raise ValueError(f"{unpacked:,} unpacked bytes are too many for a file of its size")
+        raise untrusted.TooLargeError(
+            f"{unpacked:,} unpacked bytes are too many for a file of its size"
+        )
 
 
 def _read_point(saved: Mapping[str, Any]) -> Point:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from electionlab import _core
-from electionlab._util.untrusted import check_printable
+from electionlab._util.untrusted import TooLargeError
 
 #: The limit on the samples of all points, because a small file could repeat them without end.
 _MAX_BYTES = 4 * 10**9
@@ -28,9 +28,8 @@ def pack(about: dict[str, Any]) -> dict[str, Any]:
 
 
 def unpack(about: dict[str, Any]) -> dict[str, Any]:
-    """Undoes `pack` for a file from anybody, and checks that all its other text is printable."""
+    """Undoes `pack` for a file from anybody."""
     samples = about.pop("samples", [])
-    check_printable("a name", about)
     for text in samples:
         _core.check_distribution({"kind": "empirical", "gaps_ns": text}, "samples")
     sizes: list[int] = []
@@ -41,5 +40,5 @@ def unpack(about: dict[str, Any]) -> dict[str, Any]:
 
     unpacked = dict(_replaced(about, restored)) if samples else about
     if sum(sizes) > _MAX_BYTES:
-        raise ValueError(f"its points hold more than {_MAX_BYTES:,} bytes of samples together")
+        raise TooLargeError(f"its points hold more than {_MAX_BYTES:,} bytes of samples together")
     return unpacked

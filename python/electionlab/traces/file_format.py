@@ -36,6 +36,8 @@ def read_trace_file(path: str | os.PathLike[str]) -> TraceFile:
     name = untrusted.shown(path)
     try:
         data = untrusted.read_text(path, untrusted.MAX_BYTES)
+    except untrusted.TooLargeError as error:
+        raise TraceError(f"{name}: was not read, because it is {error}") from None
     except untrusted.UntrustedFileError as error:
         raise TraceError(f"{name}: not a trace: {error}") from None
     # Normalise the end of the file, because an editor may have added or removed the final newline.
@@ -45,6 +47,8 @@ def read_trace_file(path: str | os.PathLike[str]) -> TraceFile:
     rows = data.find(b"\n") + 1
     try:
         header = untrusted.parse_json(data[:rows])
+    except untrusted.TooLargeError as error:
+        raise TraceError(f"{name}: was not read, because its first line has {error}") from None
     except ValueError as error:
         raise TraceError(f"{name}: not a trace: the first line is not JSON ({error})") from None
     if not isinstance(header, dict):

@@ -232,7 +232,9 @@ def test_a_replay_ends_when_it_takes_too_long(
     with pytest.raises(
         el.types.TraceError, match="takes more than 0 s, too long for a file of this"
     ):
-        el.Trace.load(path)
+        el.Cluster.load(path)
+    with pytest.warns(UserWarning, match="read-only.*too long for a file of this"):
+        assert len(el.Trace.load(path)) == len(cluster.trace)
     monkeypatch.undo()
     monkeypatch.setattr(untrusted, "REPLAY_MEMORY", -(2**60))
     with pytest.raises(el.types.TraceError, match="MB, too much for a file of this size"):

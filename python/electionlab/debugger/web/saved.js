@@ -52,8 +52,18 @@ export function sha256(text) {
     return hash.map((word) => (word >>> 0).toString(16).padStart(8, "0")).join("");
 }
 
+// The size of the largest trace file that Python loads (MAX_BYTES in untrusted.py).
+const MAX_TRACE_MB = 64;
+
 // Appends the checksum, which is the last line of a trace file.
-const withChecksum = (text) => `${text}{"checksum": "sha256:${sha256(text)}"}\n`;
+function withChecksum(text) {
+    const file = `${text}{"checksum": "sha256:${sha256(text)}"}\n`;
+    if (new Blob([file]).size > MAX_TRACE_MB * 1e6) {
+        throw new Error(`a trace above ${MAX_TRACE_MB} MB could not be loaded again, so save this `
+            + "run as HTML");
+    }
+    return file;
+}
 
 export class SavedPage {
     constructor(document) {
