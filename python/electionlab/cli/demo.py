@@ -42,7 +42,7 @@ SWEEP_SCRIPT = """\
 import electionlab as el
 
 ranges = [(150, 165), (150, 200), (150, 300)]
-result = el.sweep(el.Raft(5), {"election_timeout_ms": ranges})
+result = el.sweep(el.Raft(5), {"election_timeout_ms": ranges}, trials=10_000)
 result.plot_histogram().figure.savefig("timeouts.png")
 print(result)
 print("The histograms are in timeouts.png.")
