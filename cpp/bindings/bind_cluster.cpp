@@ -204,26 +204,6 @@ void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::i
 
 }  // namespace
 
-namespace {
-
-// Adds a final overload of `method` that accepts any arguments and raises a readable error. Without
-// this overload, a call with wrong arguments would make pybind11 print the C++ signatures. The
-// method's docstring must begin with its signature, because `help` would otherwise list both
-// overloads.
-template <class... Extra>
-void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* method,
-                           const char* takes) {
-    py::options options;
-    options.disable_function_signatures();
-    cluster.def(method, [=](const Cluster&, const py::args& args, const py::kwargs& named) {
-        const std::string others = py::len(named) > 0 ? std::string(py::repr(named)) : "";
-        invalid("arguments", std::string(py::repr(args)) + others,
-                std::string("must be ") + takes + "; Cluster." + method + " takes nothing else");
-    });
-}
-
-}  // namespace
-
 void bind_cluster(py::module_& m) {
     m.attr("NEVER_MS") = manual_delay.to_ms();
     py::class_<Cluster, Holder<Cluster>> cluster(
@@ -604,7 +584,18 @@ void bind_cluster(py::module_& m) {
              py::arg("between") = py::none(),
              "Replays a journal on a fresh cluster. Periodically calls `between`, which may "
              "inspect the cluster or raise an exception to stop the replay.");
-    add_fallback_overload(cluster, "step", "none");
+    // Without this overload, a call with arguments would make pybind11 print the C++ signature. The
+    // docstring of `step` begins with its signature, because `help` would otherwise list both.
+    py::options options;
+    options.disable_function_signatures();
+    cluster.def("step", [](const Cluster&, const py::args& args, const py::kwargs& named) {
+        const py::list given(args + py::tuple(named.attr("values")()));
+        const std::string count = py::isinstance<py::int_>(given[0]) ? py::repr(given[0]) : "N";
+        throw py::value_error(
+            "Cluster.step runs one event and takes no arguments; to run several, write "
+            "run(max_events=" +
+            count + ")");
+    });
 }
 
 }  // namespace electionlab::bindings

@@ -161,6 +161,14 @@ class _InvalidCall:
             advice = f"to save them, add .figure.savefig({extra!r})"
             return f"{extra!r}: {self.name} returns axes; {advice}"
         problem = f"{extra!r}: {self.name} takes {_listed(self.placed)} by position"
+        # A number cannot be meant for a flag, so often only one keyword is left.
+        fitting = [
+            each
+            for each in keywords
+            if isinstance(self.named[each].default, bool) == isinstance(extra, bool)
+        ]
+        if len(fitting) == 1:
+            return f"{problem}; write {fitting[0]}={extra!r}"
         if keywords:
             return f"{problem}; use one of the keywords {', '.join(keywords)}"
         return f"{problem} and nothing else"

@@ -273,7 +273,7 @@ def partition() -> Story:
             candidate["step"],
         ),
         (
-            f"Node {new} has three of five votes, so it leads too. Node {old} cannot hear of it.",
+            f"Node {new} has three of five votes, so it leads too. Node {old} does not know.",
             second,
         ),
         ("A client asks both leaders. Each one must first hear from a majority.", asked),

@@ -269,8 +269,8 @@ def without_spread(value: float, trials: int) -> str:
         return "there is only one trial, so others may differ"
     share = 100 * intervals.unseen_share(trials)
     return (
-        f"all {trials:,} trials gave {significant(value)}, but up to {share:.2g} % of trials "
-        "may differ"
+        f"all {trials:,} trials gave {significant(value)}, but up to {significant(share, 2)} % "
+        "of trials may differ"
     )
 
 
