@@ -128,7 +128,8 @@ def count_progress(progress: bool | CountCallback | None, unit: str) -> Iterator
     progress bar.
     """
     if callable(progress):
-        with _delayed_bar(False):
+        # The function may draw an enclosing task's bar, which then also shows this task's status.
+        with _delayed_bar(None if _outer_callback.get() else False):
             yield progress
         return
     known = progress if progress is None else truth("progress", progress)
