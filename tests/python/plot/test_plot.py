@@ -10,6 +10,7 @@ import xml.etree.ElementTree as ElementTree
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import matplotlib as mpl
 import numpy as np
@@ -948,3 +949,22 @@ def test_arrow_heads_point_along_the_arrow_on_the_page() -> None:
 def test_the_picture_of_a_cluster_takes_a_title() -> None:
     ax = el.Cluster(el.Raft(3), seed=1).plot(title="Mine")
     assert ax.get_title("left") == "Mine"
+
+
+@pytest.mark.slow
+def test_a_large_rings_first_election_leaves_arrows_for_the_failover() -> None:
+    cluster = el.Cluster(el.Ring(25), seed=2)
+    cluster.crash(cluster.run_until_leader(agreed=True))
+    cluster.run_until_new_leader(agreed=True)
+    with mock.patch("electionlab.plot.space_time._draw_messages", return_value=[]) as draw:
+        cluster.trace.plot()
+    assert max(flight.sent_ms for flight in draw.call_args.args[2]) > cluster.now - 20
+
+
+def test_a_fault_at_the_last_instant_does_not_hide_the_failover() -> None:
+    cluster = el.Cluster(el.Bully(5), seed=1, initial_leader=5)
+    cluster.run_for(100)
+    cluster.crash(5)
+    cluster.run_for(1000)
+    cluster.pause(1)
+    assert "Node 5 crashes" in cluster.trace.plot().get_title("left")
