@@ -53,7 +53,8 @@ def fingerprint(roots: Sequence[Any], like: Fingerprint | None = None) -> Finger
     code_hash.code_hash(roots, walk.parts)  # Their data travels by value, so it is not compared.
     for name, value in walk.waiting:  # The loop also sees what the hashing appends.
         if name in like.variables if like else name not in walk.written:
-            walk.found.variables.setdefault(name, set()).add(code_hash.code_hash(value, walk.parts))
+            digits = code_hash.code_hash(walk.split_object(name, value), walk.parts)
+            walk.found.variables.setdefault(name, set()).add(digits)
     for name in () if like else walk.written:
         walk.found.variables.pop(name, None)
     return walk.found
@@ -66,6 +67,10 @@ def _module_name(name: object) -> str:
 
 def _package(module: object) -> str:
     return _module_name(module).partition(".")[0]
+
+
+def _is_array(item: Any) -> bool:
+    return _package(type(item).__module__) in ("numpy", "pandas") and hasattr(item, "__array__")
 
 
 class _Walk:
@@ -82,7 +87,10 @@ class _Walk:
         self._finds_packages = like is None
         self._visited: set[Any] = set()
 
-    def _is_users(self, module: str) -> bool:
+    def _is_users(self, module: object) -> bool:
+        # The classes of Cython's functions have no real module, and differ between its versions.
+        if not isinstance(module, str) or module.startswith("_cython_"):
+            return False
         if self._finds_packages and not code_hash.installed_version(module):
             self.found.packages.add(_package(module))
         return _package(module) in self.found.packages
@@ -91,6 +99,23 @@ class _Walk:
         is_new = key not in self._visited
         self._visited.add(key)
         return is_new
+
+    def split_object(self, name: str, value: Any) -> Any:
+        """Queues the attributes of a user's object one by one, since only some may be a cache."""
+        kind = type(value)
+        is_plain = kind is not object and all(
+            self._is_users(each.__module__) and "__slots__" not in vars(each)
+            for each in kind.__mro__[:-1]
+        )
+        if not is_plain or not hasattr(value, "__dict__") or not self._is_new(id(value)):
+            return value
+        own = {
+            key: item
+            for key, item in list(vars(value).items())
+            if not isinstance(getattr(kind, key, None), functools.cached_property)
+        }
+        self.waiting += [(f"{name}.{key}", item) for key, item in own.items()]
+        return kind, sorted(own)
 
     def parts(self, item: Any) -> list[Any]:
         """Returns what stands for ``item`` in the hash of a variable."""
@@ -105,20 +130,25 @@ class _Walk:
             return [kind, *(getattr(item, field.name, None) for field in dataclasses.fields(item))]
         if is_graph(item):
             return [list(item.nodes(data=True)), list(item.edges(data=True))]
-        if _package(kind.__module__) in ("numpy", "pandas") and hasattr(item, "__array__"):
-            array = np.asarray(item)
-            return [array.shape, array.tolist() if array.dtype.hasobject else array.tobytes()]
+        if _is_array(item):
+            arrays = map(np.asarray, [item, *getattr(item, "axes", ())])
+            return [(a.shape, a.tolist() if a.dtype.hasobject else a.tobytes()) for a in arrays]
+        if _package(kind.__module__) == "scipy" and hasattr(item, "kwds"):  # a frozen distribution
+            return [item.dist.name, item.args, item.kwds]
         if _package(kind.__module__) in _VALUE_PACKAGES or self._is_users(kind.__module__):
             return code_hash.behaviour_parts(item)
         return self._library_parts(item)
 
     def _library_parts(self, item: Any) -> list[Any]:
-        """Returns the name of a library's function, and the user's function that it decorates."""
+        """Returns the name of a library's function, and the user's functions that it wraps."""
         if not callable(item):
             return []
-        inner = getattr(item, "__dict__", {}).get("__wrapped__")
-        is_users = self._is_users(getattr(inner, "__module__", "builtins"))
-        return [getattr(item, "__name__", None), inner if is_users else None]
+        own = getattr(item, "__dict__", {})
+        registry = own.get("registry")  # of `functools.singledispatch`
+        held = [*own.values(), *(registry.values() if isinstance(registry, Mapping) else ())]
+        functions = dict.fromkeys(each for each in held if isinstance(each, types.FunctionType))
+        name = getattr(item, "__name__", None)
+        return [name, *(each for each in functions if self._is_users(each.__module__))]
 
     def _class_parts(self, kind: type) -> list[Any]:
         if self._is_users(kind.__module__) and self._is_new(kind):
@@ -157,7 +187,8 @@ class _Walk:
             # The initializer of a pool may fill this variable, although no trial calls it.
             functions = [f for f in list(namespace.values()) if isinstance(f, types.FunctionType)]
             is_written |= any(key in _written_names(each.__code__) for each in functions)
-        if is_written and not isinstance(value, (type, types.ModuleType)):
+        # The method `add` of a class, a module or a data frame does not change it.
+        if is_written and not isinstance(value, (type, types.ModuleType)) and not _is_array(value):
             self.written.add(name)
         if not key.startswith("__") and self._is_new((name, id(value))):
             if isinstance(value, (str, PurePath)):

@@ -79,7 +79,8 @@ def _run_pickled(call: bytes) -> Any:
     except (ImportError, AttributeError) as error:
         raise ValueError(
             f"executor: a worker on {platform.node()} cannot load your code ({error}). Your "
-            f"modules must be installed there, or lie on its PYTHONPATH. {RESTART_ADVICE}"
+            "modules must be installed there, or lie on its PYTHONPATH, and a function with "
+            f"functools.cache must be in such a module. {RESTART_ADVICE}"
         ) from error
     return function(*args)
 

@@ -107,6 +107,7 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
     in_notebook = type(sys.stderr).__module__.startswith("ipykernel")
     if in_notebook:
         options["file"] = _NotebookLine()
+    options["nrows"] = shutil.get_terminal_size().lines  # for the same reason as the width
     # Pass the terminal's width to tqdm, because tqdm prints nothing if the terminal does not report
     # a width. `shutil` returns a default width in that case.
     columns = None if in_notebook else shutil.get_terminal_size().columns

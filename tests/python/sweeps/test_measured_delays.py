@@ -126,9 +126,9 @@ def test_a_table_has_one_entry_for_each_pair_of_regions_and_the_last_override_wi
 
 def test_a_slow_setup_does_not_shrink_batches_to_one_trial() -> None:
     progress = Progress(make_points(Base(el.Raft(3)), [{}], 0)[0], 0, 1000)
-    vars(progress).update(_setup_s=0.1, seconds_per_trial=0.101 / 16, last_trials=16)
+    vars(progress).update(_setup_s=0.1, seconds_per_trial=0.101 / 16)
     progress.plan()
-    assert progress.take(0.04)[1] > 16
+    assert progress.take(0.04, 1)[1] > 16
 
 
 def test_rare_outliers_do_not_lengthen_an_experiment() -> None:

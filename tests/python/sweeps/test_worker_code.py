@@ -33,6 +33,9 @@ EDITS = VERSIONS | {
     "beside a cache": "d, n = {}, N\ndef f(c): d[c] = n",
     "graph": "import networkx\ng = networkx.path_graph(N)\ndef f(c): return g",
     "data frame": "import pandas\nd = pandas.DataFrame({'n': [N]})\ndef f(c): return d",
+    "columns": "import pandas\nd = pandas.DataFrame({'N': [1]})\ndef f(c): return d.add(1)",
+    "distribution": "from scipy import stats\nd = stats.norm(N)\ndef f(c): return d",
+    "vectorized": "import numpy\nf = numpy.vectorize(lambda x: N)",
     "file name": "import pathlib\np = pathlib.Path(__file__).with_name('N')\ndef f(c): return p",
     "named tuple": "import typing\nclass T(typing.NamedTuple): n: int\nt = T(N)\nf = lambda: t",
     "slots": "class f:\n __slots__ = ('a',)\n def m(self): return N",
@@ -182,6 +185,25 @@ def test_another_version_of_a_library_is_no_other_code(
 ) -> None:
     monkeypatch.setattr("numpy.__version__", "1.0")
     measure(write("import numpy\ndef trial(c): return {'x': numpy.mean([1])}").trial, pool)
+
+
+def test_a_constant_counts_although_its_object_also_holds_a_cache(write: Write, pool: Any) -> None:
+    text = "class C: pass\no = C()\no.n = N\ndef trial(c):\n o.last = c.seed\n return {'x': o.n}"
+    measure(write(text).trial, pool)
+    with pytest.raises(ValueError, match=r"\.o\.n "):
+        measure(write(text, 5).trial, pool)
+
+
+def test_the_methods_of_a_parameter_are_code_too(write: Write, pool: Any) -> None:
+    def run(number: int, executor: Any) -> str:
+        text = "import dataclasses\n@dataclasses.dataclass\nclass C:\n def m(self): return N"
+        module = write(text + "\ndef trial(c, p): return {'x': p[0].m()}", number)
+        custom = el.experiments.custom(module.trial, p=[module.C()])
+        return el.sweep(el.Raft(3), experiment=custom, trials=1, executor=executor).points[0].code
+
+    assert run(3, pool) != run(5, None)
+    with pytest.raises(ValueError, match=r"\.C\.m "):
+        run(5, pool)
 
 
 def test_another_build_is_refused(pool: Any, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -238,7 +238,7 @@ def test_a_replay_ends_when_it_takes_too_long(
     monkeypatch.undo()
     monkeypatch.setattr(untrusted, "REPLAY_MEMORY", -(2**60))
     with pytest.raises(el.types.TraceError, match="MB, too much for a file of this size"):
-        el.Trace.load(path)
+        el.Cluster.load(path)
 
 
 _LONG_SCENARIO = "cluster raft nodes=5\n" + "run for_ms=100000000\n" * 100
@@ -363,7 +363,7 @@ def test_the_replay_time_limit_interrupts_a_slow_action(
 
     monkeypatch.setattr(_core, "run_watched", spy)
     with pytest.raises(el.types.TraceError, match="takes more than 0 s"):
-        el.Trace.load(path)
+        el.Cluster.load(path)
     assert stopped_inside
 
 
