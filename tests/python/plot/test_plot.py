@@ -6,6 +6,7 @@ import base64
 import copy
 import html.parser
 import itertools
+import re
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Iterator
 from pathlib import Path
@@ -388,10 +389,11 @@ def test_only_the_selected_items_are_drawn() -> None:
 def test_too_many_messages_are_refused_gracefully() -> None:
     trace = failover().trace
     sent = (trace.to_frame()["kind"] == "send").sum()
-    ax = plot.plot_space_time(trace, max_messages=30)
-    assert f"only the first 30 of {sent} messages are drawn" in texts_of(ax)
+    ax = plot.plot_space_time(trace, max_messages=10)
+    (routine,) = re.findall(r"(\d+) routine messages", texts_of(ax))
+    assert f"only the first 10 of {sent - int(routine)} messages are drawn" in texts_of(ax)
     drawn = points(ax, "message-arrows") + points(ax, "lost")
-    assert drawn == 30  # all of the first 30 have arrived
+    assert drawn == 10  # all of the first 10 have arrived
     assert paths(ax, "role-") == paths(plot.plot_space_time(trace), "role-")
     assert "only the first" not in texts_of(plot.plot_space_time(trace))
     nothing = plot.plot_space_time(trace, max_messages=0)
