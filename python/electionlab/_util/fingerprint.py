@@ -55,6 +55,7 @@ def fingerprint(roots: Sequence[Any], like: Fingerprint | None = None) -> Finger
         if name in like.variables if like else name not in walk.written:
             digits = code_hash.code_hash(walk.split_object(name, value), walk.parts)
             walk.found.variables.setdefault(name, set()).add(digits)
+    walk.written |= {f"{name}.{key}" for name in walk.objects for key in walk.written_attributes}
     for name in () if like else walk.written:
         walk.found.variables.pop(name, None)
     return walk.found
@@ -84,6 +85,8 @@ class _Walk:
         self.found = Fingerprint({}, {}, like.packages if like else packages)
         self.waiting: list[tuple[str, Any]] = []
         self.written: set[str] = set()
+        self.written_attributes: set[str] = set()
+        self.objects: list[str] = []
         self._finds_packages = like is None
         self._visited: set[Any] = set()
 
@@ -115,6 +118,7 @@ class _Walk:
             if not isinstance(getattr(kind, key, None), functools.cached_property)
         }
         self.waiting += [(f"{name}.{key}", item) for key, item in own.items()]
+        self.objects.append(name)
         return kind, sorted(own)
 
     def parts(self, item: Any) -> list[Any]:
@@ -178,7 +182,11 @@ class _Walk:
             self.waiting += [(f"{name}.{key}", value) for key, value in held.items()]
             self.written |= {f"{name}.{key}" for key in _written_names(code)}
             for namespace, key in code_hash.used_globals(function, self._is_users):
-                self._queue_global(namespace, key, is_written=key in _written_names(code))
+                # The method `add` of a data frame does not change it.
+                written = _written_names(code, by_method=not _is_array(namespace[key]))
+                self._queue_global(namespace, key, is_written=key in written)
+            if function.__name__ not in ("__init__", "__post_init__"):
+                self.written_attributes |= _written_names(code)
         return [code]
 
     def _queue_global(self, namespace: Mapping[str, Any], key: str, *, is_written: bool) -> None:
@@ -187,8 +195,7 @@ class _Walk:
             # The initializer of a pool may fill this variable, although no trial calls it.
             functions = [f for f in list(namespace.values()) if isinstance(f, types.FunctionType)]
             is_written |= any(key in _written_names(each.__code__) for each in functions)
-        # The method `add` of a class, a module or a data frame does not change it.
-        if is_written and not isinstance(value, (type, types.ModuleType)) and not _is_array(value):
+        if is_written and not isinstance(value, (type, types.ModuleType)):
             self.written.add(name)
         if not key.startswith("__") and self._is_new((name, id(value))):
             if isinstance(value, (str, PurePath)):
@@ -198,7 +205,7 @@ class _Walk:
 
 
 @functools.lru_cache(maxsize=1024)
-def _written_names(code: types.CodeType) -> frozenset[str]:
+def _written_names(code: types.CodeType, *, by_method: bool = True) -> frozenset[str]:
     """Returns each ``x`` for which a function has ``global x``, ``x[k] = v`` or ``x.append``."""
     steps = list(code_hash.instructions(code))
     return frozenset(
@@ -207,15 +214,15 @@ def _written_names(code: types.CodeType) -> frozenset[str]:
         if step.opname == "STORE_GLOBAL"
         or (
             step.opname.startswith(("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_ATTR"))
-            and _adds_to_loaded_value(steps[at + 1 :])
+            and _adds_to_loaded_value(steps[at + 1 :], by_method=by_method)
         )
     )
 
 
-def _adds_to_loaded_value(steps: Sequence[dis.Instruction]) -> bool:
+def _adds_to_loaded_value(steps: Sequence[dis.Instruction], *, by_method: bool) -> bool:
     """Whether these instructions add an item to the value that is on top of the stack."""
     if steps[0].opname in ("LOAD_ATTR", "LOAD_METHOD"):
-        return steps[0].argval in _ADDING_METHODS
+        return by_method and steps[0].argval in _ADDING_METHODS
     above = 0
     for step in steps:
         if step.opname == "STORE_SUBSCR":

@@ -45,6 +45,9 @@ EDITS = VERSIONS | {
 STATES = {
     "dict": "d = {}\ndef f(n):\n if n not in d: d[n] = n",
     "rarely written": "d, e = {0: 0}, [0]\ndef f(n):\n if n == 2: d[n, str(n)] = e.append(n)",
+    "rarely written attribute": "class C: pass\no = C()\no.d = []\n"
+    "def f(n):\n if n == 2: o.d.append(n)",
+    "lazy array": "import numpy\nd = None\ndef f(n):\n global d\n if n == 2: d = numpy.ones(n)",
     "lazy global": "d = None\ndef f(n):\n global d\n d = d or n",
     "counter": "import collections\nd = collections.Counter()\ndef f(n): d[n] += 1",
     "through a helper": "d = {}\ndef put(to, n): to[n] = n\ndef f(n): put(d, n)",
