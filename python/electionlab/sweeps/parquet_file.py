@@ -210,6 +210,7 @@ def _load(cls: type[Sweep], source: Path) -> Sweep:
 
 def _opened(source: Path, **options: Any) -> Any:
     """Opens a Parquet file, whose footer may be as large as the file itself."""
+    require("pyarrow")
     from pyarrow import parquet
 
     limit = min(max(source.stat().st_size, untrusted.MAX_BYTES), 2**31 - 1)
@@ -239,6 +240,7 @@ def _read_footer(file: Any, file_bytes: int) -> dict[str, Any]:
 
 def _read_table(source: Path, schema: pa.Schema) -> pa.Table:
     """Returns the columns that are safe to load."""
+    require("pyarrow")
     import pyarrow as pa
 
     # Read only the numeric columns, because a malicious file could exhaust the memory with one long
