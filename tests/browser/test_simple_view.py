@@ -481,3 +481,20 @@ def test_the_key_explains_the_number_in_a_node(browser: Any, name: str, word: st
         watched.screenshot(f"key-{name}")
         explained = re.findall(r"called its (\w+)", watched.page.inner_text(".el-key"))
         assert explained == ([word] if word else [])
+
+
+def test_a_view_plays_if_it_hears_in_one_call_that_it_was_hidden_and_is_visible(
+    browser: Any,
+) -> None:
+    with Watched(browser, paused_clock=True) as watched:
+        # A busy browser delivers several changes at once, with the oldest first.
+        watched.page.evaluate("""() => {
+            window.IntersectionObserver = class {
+                constructor(tell) { this.tell = tell; }
+                observe() { this.tell([{ isIntersecting: false }, { isIntersecting: true }]); }
+            };
+        }""")
+        watched.show(Session(el.Cluster(el.Raft(5), seed=7)), view="simple")
+        shown = watched.page.inner_text(".el-clock")
+        watched.page.clock.run_for(5000)
+        assert watched.page.inner_text(".el-clock") != shown

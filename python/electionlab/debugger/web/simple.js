@@ -132,8 +132,9 @@ export class SimpleView {
         this.root.addEventListener("keydown", (e) => this.onKey(e));
         this.watchSize = new ResizeObserver(() => this.render());
         this.watchSize.observe(this.line);
-        this.watchVisibility =
-            new IntersectionObserver(([entry]) => { this.hidden = !entry.isIntersecting; });
+        this.watchVisibility = new IntersectionObserver((entries) => {
+            this.hidden = !entries.at(-1).isIntersecting; // A busy browser reports several at once.
+        });
         this.watchVisibility.observe(this.root);
     }
 
