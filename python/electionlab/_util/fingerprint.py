@@ -6,6 +6,7 @@ contents of a cache or the version of NumPy, in which two processes with the sam
 
 from __future__ import annotations
 
+import abc
 import dataclasses
 import dis
 import functools
@@ -14,7 +15,7 @@ import sys
 import types
 from collections.abc import Mapping, Sequence
 from pathlib import PurePath
-from typing import Any
+from typing import Any, Generic, Protocol
 
 import numpy as np
 
@@ -26,6 +27,7 @@ _VALUE_PACKAGES = frozenset({
     "argparse", "array", "builtins", "collections", "datetime", "decimal", "electionlab",
     "fractions", "functools", "operator", "pathlib", "re", "types",
 })  # fmt: skip
+_STATELESS_BASES: tuple[object, ...] = (object, abc.ABC, Generic, Protocol)
 _ADDING_METHODS = frozenset({"add", "append", "extend", "insert", "setdefault", "update"})
 
 
@@ -103,23 +105,34 @@ class _Walk:
         self._visited.add(key)
         return is_new
 
-    def split_object(self, name: str, value: Any) -> Any:
-        """Queues the attributes of a user's object one by one, since only some may be a cache."""
-        kind = type(value)
-        is_plain = kind is not object and all(
-            self._is_users(each.__module__) and "__slots__" not in vars(each)
-            for each in kind.__mro__[:-1]
-        )
-        if not is_plain or not hasattr(value, "__dict__") or not self._is_new(id(value)):
-            return value
-        own = {
-            key: item
-            for key, item in list(vars(value).items())
+    def _attributes(self, item: Any) -> dict[str, Any] | None:
+        """Returns the attributes of a user's object, or None if it may have other state too."""
+        kind = type(item)
+        classes = [each for each in kind.__mro__ if each not in _STATELESS_BASES]
+        if not classes or not all(self._is_users(each.__module__) for each in classes):
+            return None
+        if not hasattr(item, "__dict__") and not hasattr(kind, "__slots__"):  # a compiled class
+            return None
+        slots = {
+            key: getattr(item, key)
+            for each in classes
+            for key, member in code_hash.own_attributes(each)
+            if isinstance(member, types.MemberDescriptorType) and hasattr(item, key)
+        }
+        return {
+            key: value
+            for key, value in sorted((getattr(item, "__dict__", {}) | slots).items())
             if not isinstance(getattr(kind, key, None), functools.cached_property)
         }
+
+    def split_object(self, name: str, value: Any) -> Any:
+        """Queues the attributes of a user's object one by one, since only some may be a cache."""
+        own = self._attributes(value)
+        if own is None or not self._is_new(id(value)):
+            return value
         self.waiting += [(f"{name}.{key}", item) for key, item in own.items()]
         self.objects.append(name)
-        return kind, sorted(own)
+        return type(value), list(own)
 
     def parts(self, item: Any) -> list[Any]:
         """Returns what stands for ``item`` in the hash of a variable."""
@@ -132,6 +145,9 @@ class _Walk:
         kind = type(item)
         if dataclasses.is_dataclass(item):
             return [kind, *(getattr(item, field.name, None) for field in dataclasses.fields(item))]
+        # Cloudpickle turns slots into entries of `__dict__`, which changes what pickle would save.
+        if hasattr(kind, "__slots__") and (own := self._attributes(item)) is not None:
+            return [kind, own]
         if is_graph(item):
             return [list(item.nodes(data=True)), list(item.edges(data=True))]
         if _is_array(item):

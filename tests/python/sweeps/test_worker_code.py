@@ -39,6 +39,9 @@ EDITS = VERSIONS | {
     "file name": "import pathlib\np = pathlib.Path(__file__).with_name('N')\ndef f(c): return p",
     "named tuple": "import typing\nclass T(typing.NamedTuple): n: int\nt = T(N)\nf = lambda: t",
     "slots": "class f:\n __slots__ = ('a',)\n def m(self): return N",
+    "object with slots": "class C: __slots__ = 'n', 'unset'\no = C()\no.n = N\nf = lambda: o",
+    "listed object with slots": "import abc\nclass C(abc.ABC):\n __slots__ = ('n',)\n"
+    " def __init__(self): self.n = N\nd = [C()]\nf = lambda: d",
     "abstract class": "import abc\nclass f(abc.ABC):\n @abc.abstractmethod\n def m(self): N + self",
 }
 # Each text defines `f`, which keeps something that differs between processes.
@@ -46,6 +49,8 @@ STATES = {
     "dict": "d = {}\ndef f(n):\n if n not in d: d[n] = n",
     "rarely written": "d, e = {0: 0}, [0]\ndef f(n):\n if n == 2: d[n, str(n)] = e.append(n)",
     "rarely written attribute": "class C: pass\no = C()\no.d = []\n"
+    "def f(n):\n if n == 2: o.d.append(n)",
+    "rarely written slot": "class C: __slots__ = ('d',)\no = C()\no.d = []\n"
     "def f(n):\n if n == 2: o.d.append(n)",
     "lazy array": "import numpy\nd = None\ndef f(n):\n global d\n if n == 2: d = numpy.ones(n)",
     "lazy global": "d = None\ndef f(n):\n global d\n d = d or n",
@@ -207,6 +212,17 @@ def test_the_methods_of_a_parameter_are_code_too(write: Write, pool: Any) -> Non
     assert run(3, pool) != run(5, None)
     with pytest.raises(ValueError, match=r"\.C\.m "):
         run(5, pool)
+
+
+@pytest.mark.parametrize("make", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.Zab, el.Lease])
+def test_a_worker_gives_the_local_trials_of_each_family(make: Any, write: Write, pool: Any) -> None:
+    module = write("def trial(c): return {'x': c.run_until_leader().at_ms}")
+    for experiment in (None, el.experiments.custom(module.trial)):
+        local, remote = (
+            el.sweep(make(5), experiment=experiment, trials=8, seed=1, executor=executor)
+            for executor in (None, pool)
+        )
+        assert remote.digest == local.digest
 
 
 def test_another_build_is_refused(pool: Any, monkeypatch: pytest.MonkeyPatch) -> None:
