@@ -15,9 +15,10 @@ import pytest
 from playwright.sync_api import expect
 
 import electionlab as el
+from electionlab._util.untrusted import MAX_BYTES
 from electionlab.classroom.playgrounds import BUGS, COMMON_PROTOCOLS
 from tests.browser.pages import Watched
-from tests.browser.views import caption, download, expect_event, expect_role, expect_text
+from tests.browser.views import caption, command, download, expect_event, expect_role, expect_text
 
 LAPTOP = {"viewport": {"width": 1280, "height": 720}, "reduced_motion": "reduce"}
 PHONE = {"viewport": {"width": 390, "height": 844}, "reduced_motion": "reduce", "has_touch": True}
@@ -341,3 +342,21 @@ def test_the_summary_links_to_a_trial_with_two_leaders(browser: Any, playground:
         overlaps = np.flatnonzero(in_python(page)["sweep"].column("split_brain_ms"))
         page.locator(".el-summary button", has_text=str(len(overlaps))).click()
         expect(page.locator(".el-panel code")).to_contain_text(f"trial={overlaps[0]})")
+
+
+def test_a_page_saves_a_trace_only_if_python_would_load_its_size(
+    browser: Any, playground: str, tmp_path: Path
+) -> None:
+    # A real run of that size would take minutes to play.
+    set_size = "size => { Object.defineProperty(Blob.prototype, 'size', { get: () => size }); }"
+    with Watched(browser, **LAPTOP) as watched:
+        page = watched.page
+        page.goto(playground)
+        pause(page)
+        page.evaluate(set_size, MAX_BYTES)
+        saved_run(page, tmp_path / "run.jsonl")
+        page.evaluate(set_size, MAX_BYTES + 1)
+        command(page, "Page", "^save.* trace$")
+        expect(page.get_by_text(f"{MAX_BYTES // 10**6} MB")).to_be_visible()
+        assert download(page, "HTML", tmp_path / "run.html").stat().st_size > 0
+        assert not watched.errors

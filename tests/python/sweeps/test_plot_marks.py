@@ -375,6 +375,13 @@ def test_a_title_names_no_point_as_the_best() -> None:
     assert "beta" not in title
 
 
+@pytest.mark.parametrize(("mark", "named"), [("lowest", "Raft"), ("highest", "Bully")])
+def test_a_title_names_the_protocol_with_the_fewest_or_most_messages(mark: Any, named: str) -> None:
+    result = el.sweep(over={"protocol": [el.Bully, el.Raft], "nodes": [15, 21]}, trials=40)
+    title = result.plot_lines("nodes", "messages", mark=mark, ax=axes()).get_title(loc="left")
+    assert [name for name in ("Bully", "Raft") if name in title] == [named]
+
+
 @pytest.mark.parametrize("loc", ["left", "center", "right"])
 def test_the_users_title_replaces_ours(loc: Any) -> None:
     ax = made({1: around(200, 30)}).plot_ecdf("agreed_ms", ax=axes())
