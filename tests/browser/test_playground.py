@@ -352,7 +352,7 @@ def test_a_page_saves_a_trace_only_if_python_would_load_its_size(
     with Watched(browser, **LAPTOP) as watched:
         page = watched.page
         page.goto(playground)
-        pause(page)
+        caption(page)
         page.evaluate(set_size, MAX_BYTES)
         saved_run(page, tmp_path / "run.jsonl")
         page.evaluate(set_size, MAX_BYTES + 1)
