@@ -6,16 +6,17 @@ contents of a cache or the version of NumPy, in which two processes with the sam
 
 from __future__ import annotations
 
-import abc
+import contextlib
 import dataclasses
 import dis
 import functools
+import itertools
 import os
 import sys
 import types
 from collections.abc import Mapping, Sequence
 from pathlib import PurePath
-from typing import Any, Generic, Protocol
+from typing import Any
 
 import numpy as np
 
@@ -27,7 +28,8 @@ _VALUE_PACKAGES = frozenset({
     "argparse", "array", "builtins", "collections", "datetime", "decimal", "electionlab",
     "fractions", "functools", "operator", "pathlib", "re", "types",
 })  # fmt: skip
-_STATELESS_BASES: tuple[object, ...] = (object, abc.ABC, Generic, Protocol)
+# The modules whose base classes add no state to an object.
+_INTERFACE_MODULES = frozenset({"abc", "collections.abc", "typing"})
 _ADDING_METHODS = frozenset({"add", "append", "extend", "insert", "setdefault", "update"})
 
 
@@ -57,7 +59,6 @@ def fingerprint(roots: Sequence[Any], like: Fingerprint | None = None) -> Finger
         if name in like.variables if like else name not in walk.written:
             digits = code_hash.code_hash(walk.split_object(name, value), walk.parts)
             walk.found.variables.setdefault(name, set()).add(digits)
-    walk.written |= {f"{name}.{key}" for name in walk.objects for key in walk.written_attributes}
     for name in () if like else walk.written:
         walk.found.variables.pop(name, None)
     return walk.found
@@ -66,6 +67,10 @@ def fingerprint(roots: Sequence[Any], like: Fingerprint | None = None) -> Finger
 def _module_name(name: object) -> str:
     # A worker of `multiprocessing` imports the script under another name.
     return "__main__" if name == "__mp_main__" else str(name)
+
+
+def _class_name(kind: type) -> str:
+    return f"{_module_name(kind.__module__)}:{kind.__name__}"
 
 
 def _package(module: object) -> str:
@@ -87,8 +92,6 @@ class _Walk:
         self.found = Fingerprint({}, {}, like.packages if like else packages)
         self.waiting: list[tuple[str, Any]] = []
         self.written: set[str] = set()
-        self.written_attributes: set[str] = set()
-        self.objects: list[str] = []
         self._finds_packages = like is None
         self._visited: set[Any] = set()
 
@@ -108,20 +111,24 @@ class _Walk:
     def _attributes(self, item: Any) -> dict[str, Any] | None:
         """Returns the attributes of a user's object, or None if it may have other state too."""
         kind = type(item)
-        classes = [each for each in kind.__mro__ if each not in _STATELESS_BASES]
+        classes = [each for each in kind.__mro__[:-1] if each.__module__ not in _INTERFACE_MODULES]
         if not classes or not all(self._is_users(each.__module__) for each in classes):
             return None
         if not hasattr(item, "__dict__") and not hasattr(kind, "__slots__"):  # a compiled class
             return None
-        slots = {
+        own = getattr(item, "__dict__", {}) | {
             key: getattr(item, key)
             for each in classes
             for key, member in code_hash.own_attributes(each)
             if isinstance(member, types.MemberDescriptorType) and hasattr(item, key)
         }
+        if _package(kind.__module__) == "__main__":
+            # A worker may get only the pickled state, on which `__getstate__` can then fail.
+            with contextlib.suppress(Exception):
+                own = dict(**item.__getstate__())
         return {
             key: value
-            for key, value in sorted((getattr(item, "__dict__", {}) | slots).items())
+            for key, value in sorted(own.items())
             if not isinstance(getattr(kind, key, None), functools.cached_property)
         }
 
@@ -131,7 +138,6 @@ class _Walk:
         if own is None or not self._is_new(id(value)):
             return value
         self.waiting += [(f"{name}.{key}", item) for key, item in own.items()]
-        self.objects.append(name)
         return type(value), list(own)
 
     def parts(self, item: Any) -> list[Any]:
@@ -145,8 +151,8 @@ class _Walk:
         kind = type(item)
         if dataclasses.is_dataclass(item):
             return [kind, *(getattr(item, field.name, None) for field in dataclasses.fields(item))]
-        # Cloudpickle turns slots into entries of `__dict__`, which changes what pickle would save.
-        if hasattr(kind, "__slots__") and (own := self._attributes(item)) is not None:
+        # Cloudpickle rebuilds a script's class without slots, so its objects pickle differently.
+        if _package(kind.__module__) == "__main__" and (own := self._attributes(item)) is not None:
             return [kind, own]
         if is_graph(item):
             return [list(item.nodes(data=True)), list(item.edges(data=True))]
@@ -172,7 +178,7 @@ class _Walk:
 
     def _class_parts(self, kind: type) -> list[Any]:
         if self._is_users(kind.__module__) and self._is_new(kind):
-            name = f"{_module_name(kind.__module__)}:{kind.__name__}"
+            name = _class_name(kind)
             # Cloudpickle rebuilds a class with other special attributes, such as its `__slots__`.
             own = {
                 key: value
@@ -196,23 +202,37 @@ class _Walk:
             held |= zip(arguments, reversed(function.__defaults__ or ()), strict=False)
             held |= (function.__kwdefaults__ or {}) | vars(function)
             self.waiting += [(f"{name}.{key}", value) for key, value in held.items()]
-            self.written |= {f"{name}.{key}" for key in _written_names(code)}
             for namespace, key in code_hash.used_globals(function, self._is_users):
-                # The method `add` of a data frame does not change it.
-                written = _written_names(code, by_method=not _is_array(namespace[key]))
-                self._queue_global(namespace, key, is_written=key in written)
-            if function.__name__ not in ("__init__", "__post_init__"):
-                self.written_attributes |= _written_names(code)
+                self._queue_global(namespace, key)
+            for (key, *attributes), by_method in _writes(code):
+                if key in held:
+                    self._mark_written(f"{name}.{key}", held[key], attributes, by_method=by_method)
+                # A method that writes to its own class may be a setter that no trial calls.
+                elif not function.__qualname__.startswith(f"{key}."):
+                    variable = f"{_module_name(module)}:{key}", function.__globals__.get(key)
+                    self._mark_written(*variable, attributes, by_method=by_method)
         return [code]
 
-    def _queue_global(self, namespace: Mapping[str, Any], key: str, *, is_written: bool) -> None:
+    def _mark_written(self, name: str, value: Any, path: list[str], *, by_method: bool) -> None:
+        """Leaves out the variable that the attributes in ``path`` lead to from ``value``."""
+        for key in path:
+            if isinstance(value, types.ModuleType):
+                name = f"{_module_name(value.__name__)}:{key}"
+            else:
+                name = f"{_class_name(value) if isinstance(value, type) else name}.{key}"
+            value = (self._attributes(value) or getattr(value, "__dict__", {})).get(key)
+        # The method `add` of a class, a module or a data frame does not change it.
+        if not isinstance(value, (type, types.ModuleType)) and not (by_method and _is_array(value)):
+            self.written.add(name)
+            self._class_parts(type(value))  # Its methods still count.
+
+    def _queue_global(self, namespace: Mapping[str, Any], key: str) -> None:
         name, value = f"{_module_name(namespace.get('__name__'))}:{key}", namespace[key]
         if value is None or (type(value) in (dict, list, set) and not value):
             # The initializer of a pool may fill this variable, although no trial calls it.
             functions = [f for f in list(namespace.values()) if isinstance(f, types.FunctionType)]
-            is_written |= any(key in _written_names(each.__code__) for each in functions)
-        if is_written and not isinstance(value, (type, types.ModuleType)):
-            self.written.add(name)
+            if any(path == (key,) for each in functions for path, _ in _writes(each.__code__)):
+                self.written.add(name)
         if not key.startswith("__") and self._is_new((name, id(value))):
             if isinstance(value, (str, PurePath)):
                 # A path that is derived from `__file__` differs between machines.
@@ -221,29 +241,46 @@ class _Walk:
 
 
 @functools.lru_cache(maxsize=1024)
-def _written_names(code: types.CodeType, *, by_method: bool = True) -> frozenset[str]:
-    """Returns each ``x`` for which a function has ``global x``, ``x[k] = v`` or ``x.append``."""
-    steps = list(code_hash.instructions(code))
-    return frozenset(
-        step.argval
-        for at, step in enumerate(steps)
-        if step.opname == "STORE_GLOBAL"
-        or (
-            step.opname.startswith(("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_ATTR"))
-            and _adds_to_loaded_value(steps[at + 1 :], by_method=by_method)
-        )
-    )
+def _writes(code: types.CodeType) -> list[tuple[tuple[str, ...], bool]]:
+    """Returns what a function writes outside its local variables, and whether by a method.
+
+    For example, ``x[k] += 1`` gives ``(("x",), False)`` and ``x.y.append(1)`` gives
+    ``(("x", "y"), True)``.
+    """
+    steps = [step for step in code_hash.instructions(code) if step.opname != "EXTENDED_ARG"]
+    found: list[tuple[tuple[str, ...], bool]] = []
+    for at, step in enumerate(steps):
+        if step.opname == "STORE_GLOBAL":
+            found.append(((step.argval,), False))
+        elif step.opname in ("LOAD_GLOBAL", "LOAD_DEREF"):
+            path, rest = [step.argval], steps[at + 1 :]
+            while _loads_attribute(rest[0]):
+                path.append(rest.pop(0).argval)
+            if len(path) > 1 and path[-1] in _ADDING_METHODS:
+                found.append((tuple(path[:-1]), True))
+            elif rest[0].opname == "STORE_ATTR":
+                found.append(((*path, rest[0].argval), False))
+            elif rest[0].opname in ("COPY", "DUP_TOP") and _loads_attribute(rest[1]):  # x.y += 1
+                found.append(((*path, rest[1].argval), False))
+            elif _writes_item(rest):
+                found.append((tuple(path), False))
+    return found
 
 
-def _adds_to_loaded_value(steps: Sequence[dis.Instruction], *, by_method: bool) -> bool:
-    """Whether these instructions add an item to the value that is on top of the stack."""
-    if steps[0].opname in ("LOAD_ATTR", "LOAD_METHOD"):
-        return by_method and steps[0].argval in _ADDING_METHODS
+def _loads_attribute(step: dis.Instruction) -> bool:
+    return step.opname in ("LOAD_ATTR", "LOAD_METHOD")
+
+
+def _writes_item(steps: Sequence[dis.Instruction]) -> bool:
+    """Whether these instructions write an item of the value that is on top of the stack."""
     above = 0
-    for step in steps:
-        if step.opname == "STORE_SUBSCR":
+    for step, following in itertools.pairwise(steps):
+        # An augmented assignment begins by duplicating the container and the key.
+        copies_both = step.opname == following.opname == "COPY" and step.arg == 2
+        if step.opname in ("STORE_SUBSCR", "DUP_TOP_TWO") or copies_both:
             return above == 1  # only the key
         above += dis.stack_effect(step.opcode, step.arg, jump=False)
         if above <= 0:
-            break
+            is_item = above == 0 and (step.opname == "BINARY_SUBSCR" or step.argrepr == "[]")
+            return is_item and _loads_attribute(following) and following.argval == "append"
     return False

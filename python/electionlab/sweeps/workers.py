@@ -62,8 +62,9 @@ class CodeCheck:
             if hashes != self._expected.variables[name] and name not in _changed_by_trials:
                 raise self._refusal(
                     f"another value of {name}",
-                    ". If your program sets this value while it runs, hand it over instead, with "
-                    "functools.partial(function, name=value) or as an attribute of your protocol",
+                    ", and also if earlier trials changed this value. If your program sets it "
+                    "while it runs, hand it over instead, with functools.partial(function, "
+                    "name=value) or as an attribute of your protocol",
                 )
         _passed.add(self._id)
         _before.pop(self._id, None)

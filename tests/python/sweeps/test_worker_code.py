@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
+from electionlab.sweeps import workers
 from tests.python.sweeps.test_changed_code import POLICIES, PROTOCOL, VERSIONS, defined
 
 pytestmark = pytest.mark.slow
@@ -42,6 +43,19 @@ EDITS = VERSIONS | {
     "object with slots": "class C: __slots__ = 'n', 'unset'\no = C()\no.n = N\nf = lambda: o",
     "listed object with slots": "import abc\nclass C(abc.ABC):\n __slots__ = ('n',)\n"
     " def __init__(self): self.n = N\nd = [C()]\nf = lambda: d",
+    "sequence with slots": "from collections.abc import Sized\nclass C(Sized):\n"
+    " __slots__ = ('n',)\n def __len__(self): return self.n\no = C()\no.n = N\nf = lambda: o",
+    "partly pickled": "class C:\n def __getstate__(self): return {'n': self.n}\n"
+    "o = C()\no.n, o.raw = N, 0\nf = lambda: o",
+    "attrs": "import attrs\n@attrs.frozen\nclass C: n: int\no = C(N)\nf = lambda: o",
+    "setter": "class C:\n def put(self, n): self.d[0] = n\no = C()\no.d = {}\no.put(N)\n"
+    "f = lambda: o",
+    "setter of a class": "class f:\n d = {}\n def put(n): f.d[0] = n\nf.put(N)",
+    "name of a written attribute": "n = N\ndef f(c): c.n.append(n)",
+    "key of a counter": "k = N\ndef f(c):\n c[k] += 1\n c[k:9] += 1\n c[k].append(k < c < 9)",
+    "series in an object": "import pandas\nclass C: pass\no = C()\no.d = pandas.Series([N])\n"
+    "f = lambda: o.d.add(1)",
+    "method of a cache": "class C:\n def add(self): return N\no = C()\nf = lambda: o.add()",
     "abstract class": "import abc\nclass f(abc.ABC):\n @abc.abstractmethod\n def m(self): N + self",
 }
 # Each text defines `f`, which keeps something that differs between processes.
@@ -52,6 +66,10 @@ STATES = {
     "def f(n):\n if n == 2: o.d.append(n)",
     "rarely written slot": "class C: __slots__ = ('d',)\no = C()\no.d = []\n"
     "def f(n):\n if n == 2: o.d.append(n)",
+    "rarely counted": "d = [0, 0, 0]\ndef f(n):\n if n == 2: d[n] += 1",
+    "rarely grouped": "d = {2: []}\ndef f(n):\n if n == 2: d[n].append(n)",
+    "rarely set attributes": "class C: d = []\no = C()\no.a = o.b = 0\n"
+    "def f(n):\n if n == 2:\n  o.a += 1\n  o.b = C.d.append(n)",
     "lazy array": "import numpy\nd = None\ndef f(n):\n global d\n if n == 2: d = numpy.ones(n)",
     "lazy global": "d = None\ndef f(n):\n global d\n d = d or n",
     "counter": "import collections\nd = collections.Counter()\ndef f(n): d[n] += 1",
@@ -253,6 +271,8 @@ if __name__ == "__main__":
 def test_dask_runs_the_present_code_of_a_notebooks_cell(client: Any) -> None:
     for kind in sorted(EDITS.keys() - {"beside a lock", "cached helper", "file name"}):
         for number in (3, 5):
+            # All cells use the same names, so one that has a cache could hide a false alarm.
+            client.run(exec, f"import {workers.__name__} as w; w._changed_by_trials.clear()", {})
             used = defined(EDITS[kind], number)
             measure(lambda c, used=used: {"x": 1}, client, trials=1)
     for ms in (100, 500):
