@@ -154,7 +154,7 @@ class _Walk:
         # Cloudpickle rebuilds a script's class without slots, so its objects pickle differently.
         if _package(kind.__module__) == "__main__" and (own := self._attributes(item)) is not None:
             return [kind, own]
-        if is_graph(item):
+        if is_graph(kind):
             return [list(item.nodes(data=True)), list(item.edges(data=True))]
         if _is_array(item):
             arrays = map(np.asarray, [item, *getattr(item, "axes", ())])
@@ -245,21 +245,21 @@ def _writes(code: types.CodeType) -> list[tuple[tuple[str, ...], bool]]:
     """Returns what a function writes outside its local variables, and whether by a method.
 
     For example, ``x[k] += 1`` gives ``(("x",), False)`` and ``x.y.append(1)`` gives
-    ``(("x", "y"), True)``.
+    ``(("x", "y"), True)``. A plain ``x.y = 1`` does not count, since it may override a setting.
     """
     steps = [step for step in code_hash.instructions(code) if step.opname != "EXTENDED_ARG"]
     found: list[tuple[tuple[str, ...], bool]] = []
     for at, step in enumerate(steps):
         if step.opname == "STORE_GLOBAL":
             found.append(((step.argval,), False))
-        elif step.opname in ("LOAD_GLOBAL", "LOAD_DEREF"):
+        elif step.opname == "LOAD_GLOBAL" or (
+            step.opname == "LOAD_DEREF" and step.argval in code.co_freevars
+        ):
             path, rest = [step.argval], steps[at + 1 :]
             while _loads_attribute(rest[0]):
                 path.append(rest.pop(0).argval)
             if len(path) > 1 and path[-1] in _ADDING_METHODS:
                 found.append((tuple(path[:-1]), True))
-            elif rest[0].opname == "STORE_ATTR":
-                found.append(((*path, rest[0].argval), False))
             elif rest[0].opname in ("COPY", "DUP_TOP") and _loads_attribute(rest[1]):  # x.y += 1
                 found.append(((*path, rest[1].argval), False))
             elif _writes_item(rest):

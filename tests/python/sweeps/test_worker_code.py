@@ -56,6 +56,9 @@ EDITS = VERSIONS | {
     "series in an object": "import pandas\nclass C: pass\no = C()\no.d = pandas.Series([N])\n"
     "f = lambda: o.d.add(1)",
     "method of a cache": "class C:\n def add(self): return N\no = C()\nf = lambda: o.add()",
+    "overridden setting": "class C: pass\no = C()\no.n = N\ndef f(c): o.n = c or o.n",
+    "copy of a default": "def f(d=[N]):\n d = d[:]\n d[0] += 1\n return lambda: d",
+    "dict with attributes": "class D(dict): __getattr__ = dict.get\nd = D(n=N)\nf = lambda: d.n",
     "abstract class": "import abc\nclass f(abc.ABC):\n @abc.abstractmethod\n def m(self): N + self",
 }
 # Each text defines `f`, which keeps something that differs between processes.
@@ -68,8 +71,8 @@ STATES = {
     "def f(n):\n if n == 2: o.d.append(n)",
     "rarely counted": "d = [0, 0, 0]\ndef f(n):\n if n == 2: d[n] += 1",
     "rarely grouped": "d = {2: []}\ndef f(n):\n if n == 2: d[n].append(n)",
-    "rarely set attributes": "class C: d = []\no = C()\no.a = o.b = 0\n"
-    "def f(n):\n if n == 2:\n  o.a += 1\n  o.b = C.d.append(n)",
+    "rarely counted attributes": "class C: d = []\no = C()\no.a = 0\n"
+    "def f(n):\n if n == 2:\n  o.a += 1\n  C.d.append(n)",
     "lazy array": "import numpy\nd = None\ndef f(n):\n global d\n if n == 2: d = numpy.ones(n)",
     "lazy global": "d = None\ndef f(n):\n global d\n d = d or n",
     "counter": "import collections\nd = collections.Counter()\ndef f(n): d[n] += 1",
