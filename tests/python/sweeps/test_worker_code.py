@@ -272,7 +272,8 @@ if __name__ == "__main__":
 
 @pytest.mark.filterwarnings("ignore")
 def test_dask_runs_the_present_code_of_a_notebooks_cell(client: Any) -> None:
-    for kind in sorted(EDITS.keys() - {"beside a lock", "cached helper", "file name"}):
+    need_a_module = {"beside a lock", "cached helper", "dict with attributes", "file name"}
+    for kind in sorted(EDITS.keys() - need_a_module):
         for number in (3, 5):
             # All cells use the same names, so one that has a cache could hide a false alarm.
             client.run(exec, f"import {workers.__name__} as w; w._changed_by_trials.clear()", {})
