@@ -308,7 +308,8 @@ class Runner:
         self.pool: Pool[tuple[Progress, int, int]] = Pool(executor, threads)
         self.metrics = metrics
         self._shortest_s = LONG_S if saving or not self.pool.is_local else SHORT_S
-        self._checks: dict[str, CodeCheck] = {}
+        # The files are read only once, so that the user may edit them while the sweep runs.
+        self._code_check = functools.cache(CodeCheck)
 
     def submit(self, progress: Progress, unfinished: int) -> None:
         """Submits a point's next batch. ``unfinished`` counts the trials of the whole sweep."""
@@ -320,9 +321,8 @@ class Runner:
         if self.pool.shares_memory:
             self.pool.submit(tag, run_chunk, *args, self.pool.stopping.is_set)
         else:
-            if point.code not in self._checks:
-                self._checks[point.code] = CodeCheck(point)
-            self.pool.submit(tag, self._checks[point.code].run, run_chunk, *args)
+            check = self._code_check(has_user_code=bool(point.code))
+            self.pool.submit(tag, check.run, run_chunk, *args)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:
         """Waits for a batch of trials to finish, and returns its result.
@@ -338,10 +338,8 @@ class Runner:
         (progress, first, count), future = ended
         error = future.exception()
         progress.running -= 1
-        if error is not None:
-            if not self.pool.is_local:
-                _refuse_unpicklable(progress.point.protocol, error)
-            raise error
+        if error is not None and not self.pool.is_local:
+            _refuse_unpicklable(progress.point.protocol, error)
         columns, seconds = future.result()
         done = size_of(columns)
         if done:

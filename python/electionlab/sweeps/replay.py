@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import numpy as np
+
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import make_protocol
-from electionlab.sweeps.chunks import run_custom_trial
+from electionlab.sweeps.chunks import HAD_SPLIT_BRAIN, LOWER_BOUNDS, run_custom_trial
+from electionlab.sweeps.leader_columns import LEADER_COLUMNS, to_labels
 from electionlab.sweeps.points import Point, Work
 
 # The engine's trials have no limit on the number of events.
@@ -59,6 +63,19 @@ def replay_trial(
     return cluster, row
 
 
+def first_difference(point: Point, row: Mapping[str, Any], again: Mapping[str, Any]) -> str:
+    """Names a metric in which a trial differs when it runs again, or returns ""."""
+    for name, was in row.items():
+        now = again.get(name, math.nan)
+        # The user's code may round differently in another process, as when it sums a set.
+        is_same = np.isclose(was, now, rtol=1e-12, atol=0, equal_nan=True)
+        if not is_same and name not in (HAD_SPLIT_BRAIN, LOWER_BOUNDS):
+            if name in LEADER_COLUMNS and name in again:
+                was, now = to_labels(np.array([was, now]), point)
+            return f"its {name} is {now}, but was {was}"
+    return ""
+
+
 def _with_moments(form: dict[str, Any], cluster: Cluster) -> dict[str, Any]:
     """Returns the experiment as timed actions. Only ``watch`` has another form."""
     if "watch" not in form:
@@ -94,4 +111,4 @@ def _from_definition(point: Point) -> Point:
     return dataclasses.replace(point, work=work, protocol=protocol)
 
 
-__all__: Sequence[str] = ["replay_trial", "start_trial"]
+__all__: Sequence[str] = ["first_difference", "replay_trial", "start_trial"]

@@ -1,81 +1,83 @@
-"""Makes sure that a worker in another process runs the same code as the process that asks it.
+"""Refuses a worker that has another build, or another source of one of the user's modules.
 
 Pickle sends most functions and classes by name, and a worker uses whatever it has under that name.
 """
 
 from __future__ import annotations
 
+import functools
+import hashlib
+import inspect
 import platform
-import uuid
-from collections.abc import Callable
+import sys
+import tokenize
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from electionlab._util.fingerprint import fingerprint
+from electionlab._util.code_hash import is_installed
 from electionlab._util.pool import RESTART_ADVICE
-from electionlab.sweeps.points import Point, user_code
 from electionlab.traces.trace import source_hash
 
-#: In a worker, the checks that it has passed.
-_passed: set[uuid.UUID] = set()
-#: In a worker, the hashes of the variables before the first job of each check that is under way.
-_before: dict[uuid.UUID, dict[str, set[str]]] = {}
-#: In a worker, the variables that trials were seen to change, such as a cache.
-_changed_by_trials: set[str] = set()
+#: Each module's spec, which a reload replaces, and the hash of its file when it was first seen.
+_imported: dict[str, tuple[object, str]] = {}
+
+
+@functools.lru_cache(maxsize=1024)
+def _hash_without_comments(lines: tuple[str, ...]) -> str:
+    tokens = tokenize.generate_tokens(iter(lines).__next__)
+    comments = dict(token.start for token in tokens if token.type == tokenize.COMMENT)
+    code = (line[: comments.get(number)].rstrip() for number, line in enumerate(lines, 1))
+    return hashlib.sha256("\n".join(filter(None, code)).encode()).hexdigest()
+
+
+def _module_hashes(names: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """Yields the name and the hash of each of these modules that is imported and the user's."""
+    for name in names:
+        # A worker of `multiprocessing` imports the script as `__mp_main__`.
+        if name.partition(".")[0] in ("electionlab", "__main__", "__mp_main__"):
+            continue
+        module = sys.modules.get(name)
+        file = str(inspect.getattr_static(module, "__file__", ""))  # `getattr` loads a lazy module.
+        if not file.endswith(".py") or is_installed(file):
+            continue
+        spec, known = inspect.getattr_static(module, "__spec__", None), _imported.get(name)
+        if known is None or known[0] is not spec:
+            try:
+                with tokenize.open(file) as lines:
+                    known = _imported[name] = spec, _hash_without_comments(tuple(lines))
+            except (OSError, SyntaxError, ValueError, tokenize.TokenError):
+                continue  # The file was removed, or is being edited.
+        yield name, known[1]
 
 
 class CodeCheck:
-    """Describes this process's build and the user's code of a point. It travels with each job."""
+    """Describes this process's build and the user's modules. It travels with each job."""
 
-    def __init__(self, point: Point) -> None:
-        assert point.protocol is not None
-        assert point.work is not None
-        self._id = uuid.uuid4()
-        self._build, self._python = source_hash(), platform.python_version()
-        self._roots = user_code(point.protocol, point.work)
-        self._expected = fingerprint(self._roots)
+    def __init__(self, *, has_user_code: bool) -> None:
+        self._build = source_hash()
+        self._modules: dict[str, str] = {}
+        if has_user_code:
+            _imported.clear()  # IPython reloads a module without replacing its spec.
+            self._modules = dict(_module_hashes(sys.modules.copy()))
 
     def run(self, job: Callable[..., Any], *args: Any) -> Any:
         """Returns ``job(*args)`` in a worker, or raises a ValueError if its code differs."""
-        if self._id in _passed:
-            return job(*args)
         if source_hash() != self._build:
             raise ValueError(
                 f"executor: a worker on {platform.node()} has the build {source_hash()!r} of "
                 f"electionlab, but this process has {self._build!r}. Install the same commit on "
                 "all machines, and restart the workers and this process"
             )
-        own = fingerprint(self._roots, like=self._expected)
-        for name, hashes in self._expected.code.items():
-            if hashes.isdisjoint(own.code.get(name, hashes)):
-                raise self._refusal(f"another version of {name}")
-        before = _before.setdefault(self._id, own.variables)
+        self._compare_modules()
         try:
             return job(*args)
         finally:
-            # This comes last, because only the trials can show that a variable is a cache.
-            self._compare_variables(before)
+            self._compare_modules()  # The trials may have imported more of them.
 
-    def _compare_variables(self, before: dict[str, set[str]]) -> None:
-        after = fingerprint(self._roots, like=self._expected).variables
-        _changed_by_trials.update([name for name in after if after[name] != before.get(name)])
-        for name, hashes in after.items():
-            if hashes != self._expected.variables[name] and name not in _changed_by_trials:
-                raise self._refusal(
-                    f"another value of {name}",
-                    ", and also if earlier trials changed this value. If your program sets it "
-                    "while it runs, hand it over instead, with functools.partial(function, "
-                    "name=value) or as an attribute of your protocol",
+    def _compare_modules(self) -> None:
+        for name, found in _module_hashes(self._modules):
+            if found != self._modules[name]:
+                raise ValueError(
+                    f"executor: a worker on {platform.node()} has another version of the module "
+                    f"{name} than this process, so its trials are not used. {RESTART_ADVICE}"
                 )
-        _passed.add(self._id)
-        _before.pop(self._id, None)
-
-    def _refusal(self, what: str, more: str = "") -> ValueError:
-        if (python := platform.python_version()) != self._python:
-            more += (
-                f". The worker also needs Python {self._python} instead of {python}, because code "
-                "cannot be compared across versions"
-            )
-        return ValueError(
-            f"executor: a worker on {platform.node()} has {what.replace(':', '.')} than this "
-            f"process, so its trials are not used. {RESTART_ADVICE}{more}"
-        )

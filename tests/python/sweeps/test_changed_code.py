@@ -1,4 +1,4 @@
-"""Resuming and adding never mix the trials of different code."""
+"""Resuming and adding notice the trials of different code."""
 
 from __future__ import annotations
 
@@ -45,6 +45,8 @@ VERSIONS = {
     "enum": "import enum\nclass E(enum.Enum):\n A = N\ndef f(c): return E.A",
     "module": "import types\nm = types.ModuleType('mine')\nm.n = N\ndef f(c): return m.n",
     "beside a lock": "import threading\nheld = [threading.Lock(), N]\ndef f(c): return held",
+    "attrs": "import attrs\n@attrs.frozen\nclass C: n: int\no = C(N)\nf = lambda: o",
+    "dict with attributes": "class D(dict): __getattr__ = dict.get\nd = D(n=N)\nf = lambda: d.n",
 }
 
 PROTOCOL = """
@@ -138,6 +140,26 @@ def test_resuming_runs_a_changed_function_again_and_keeps_the_old_trials(tmp_pat
     size = (tmp_path / "j").stat().st_size
     assert (run(100, 2).digest, run(900, 4).digest) == (old.digest, new.digest)
     assert (tmp_path / "j").stat().st_size == size  # nothing ran again
+
+
+def test_resuming_warns_of_a_change_that_the_hash_misses(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    experiment = custom(lambda cluster: {"t": os.getenv("WAIT_MS")})
+    saved: dict[str, Any] = {"experiment": experiment, "save": tmp_path / "j", "resume": True}
+    monkeypatch.setenv("WAIT_MS", "100")
+    el.sweep(el.Raft(3), {"nodes": [4]}, trials=2, **saved)
+    monkeypatch.setenv("WAIT_MS", "400")
+    with pytest.warns(el.types.UsageWarning, match=r"trial 1 at nodes=4 .*400.*100") as caught:
+        el.sweep(el.Raft(3), {"nodes": [3, 4, 5]}, trials=4, **saved)
+    assert str(saved["save"]) in str(caught[0].message)
+
+
+def test_only_saved_trials_run_twice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    experiment = custom(lambda cluster: {"t": sys.stdout.write(".")})
+    for calls in (5, 2):
+        el.sweep(el.Raft(3), experiment=experiment, trials=5, save=tmp_path / "j", resume=True)
+        assert capsys.readouterr().out == "." * calls
 
 
 def test_resuming_runs_a_changed_protocol_again(tmp_path: Path) -> None:

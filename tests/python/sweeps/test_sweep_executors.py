@@ -183,7 +183,7 @@ def test_the_guides_dask_workers_may_join_late_and_die(
 
     guide = (ROOT / "docs/guides/research.md").read_text(encoding="utf-8")
     blocks = re.findall(r"```\w+\n(.*?)```", guide.split("## Run a long sweep")[1], re.DOTALL)
-    local, commands, remote = blocks[:3]
+    local, _, commands, remote = blocks[:4]
     scheduler, worker = commands.splitlines()
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("DASK_TEMPORARY_DIRECTORY", str(tmp_path))

@@ -1,8 +1,12 @@
-"""A worker with other code never contributes a trial, and one with the same code always does."""
+"""A worker with other code is refused, and a trial that differs in this process gets a warning.
+
+Warnings are errors in the tests, so every other sweep here shows that it gets none.
+"""
 
 from __future__ import annotations
 
-import importlib
+import functools
+import importlib.util
 import multiprocessing
 import re
 import subprocess
@@ -12,82 +16,19 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 import electionlab as el
-from electionlab.sweeps import workers
-from tests.python.sweeps.test_changed_code import POLICIES, PROTOCOL, VERSIONS, defined
+from tests.python.model.python_protocols import PythonRaft
+from tests.python.sweeps.test_changed_code import POLICIES, PROTOCOL, defined
 
 pytestmark = pytest.mark.slow
 
 Write = Callable[..., Any]
 SPAWN = multiprocessing.get_context("spawn")
-TRIAL = "\ndef trial(c): return {'x': f is not None}"
-EDITS = VERSIONS | {
-    "dict": "d = {'n': N}\ndef f(c): c['n'] = d['n']",
-    "key": "k = N\ndef f(c): c[k] = 1",
-    "list that was empty": "d = [1] * (N - 3)\ndef f(c): return d",
-    "class attribute": "class f: n = N",
-    "removed method": "class f:\n if N == 3:\n  def m(self): pass",
-    "table of functions": "d = {'g': lambda: N}\ndef f(c): return d",
-    "beside a cache": "d, n = {}, N\ndef f(c): d[c] = n",
-    "graph": "import networkx\ng = networkx.path_graph(N)\ndef f(c): return g",
-    "data frame": "import pandas\nd = pandas.DataFrame({'n': [N]})\ndef f(c): return d",
-    "columns": "import pandas\nd = pandas.DataFrame({'N': [1]})\ndef f(c): return d.add(1)",
-    "distribution": "from scipy import stats\nd = stats.norm(N)\ndef f(c): return d",
-    "vectorized": "import numpy\nf = numpy.vectorize(lambda x: N)",
-    "file name": "import pathlib\np = pathlib.Path(__file__).with_name('N')\ndef f(c): return p",
-    "named tuple": "import typing\nclass T(typing.NamedTuple): n: int\nt = T(N)\nf = lambda: t",
-    "slots": "class f:\n __slots__ = ('a',)\n def m(self): return N",
-    "object with slots": "class C: __slots__ = 'n', 'unset'\no = C()\no.n = N\nf = lambda: o",
-    "listed object with slots": "import abc\nclass C(abc.ABC):\n __slots__ = ('n',)\n"
-    " def __init__(self): self.n = N\nd = [C()]\nf = lambda: d",
-    "sequence with slots": "from collections.abc import Sized\nclass C(Sized):\n"
-    " __slots__ = ('n',)\n def __len__(self): return self.n\no = C()\no.n = N\nf = lambda: o",
-    "partly pickled": "class C:\n def __getstate__(self): return {'n': self.n}\n"
-    "o = C()\no.n, o.raw = N, 0\nf = lambda: o",
-    "attrs": "import attrs\n@attrs.frozen\nclass C: n: int\no = C(N)\nf = lambda: o",
-    "setter": "class C:\n def put(self, n): self.d[0] = n\no = C()\no.d = {}\no.put(N)\n"
-    "f = lambda: o",
-    "setter of a class": "class f:\n d = {}\n def put(n): f.d[0] = n\nf.put(N)",
-    "name of a written attribute": "n = N\ndef f(c): c.n.append(n)",
-    "key of a counter": "k = N\ndef f(c):\n c[k] += 1\n c[k:9] += 1\n c[k].append(k < c < 9)",
-    "series in an object": "import pandas\nclass C: pass\no = C()\no.d = pandas.Series([N])\n"
-    "f = lambda: o.d.add(1)",
-    "method of a cache": "class C:\n def add(self): return N\no = C()\nf = lambda: o.add()",
-    "overridden setting": "class C: pass\no = C()\no.n = N\ndef f(c): o.n = c or o.n",
-    "copy of a default": "def f(d=[N]):\n d = d[:]\n d[0] += 1\n return lambda: d",
-    "dict with attributes": "class D(dict): __getattr__ = dict.get\nd = D(n=N)\nf = lambda: d.n",
-    "abstract class": "import abc\nclass f(abc.ABC):\n @abc.abstractmethod\n def m(self): N + self",
-}
-# Each text defines `f`, which keeps something that differs between processes.
-STATES = {
-    "dict": "d = {}\ndef f(n):\n if n not in d: d[n] = n",
-    "rarely written": "d, e = {0: 0}, [0]\ndef f(n):\n if n == 2: d[n, str(n)] = e.append(n)",
-    "rarely written attribute": "class C: pass\no = C()\no.d = []\n"
-    "def f(n):\n if n == 2: o.d.append(n)",
-    "rarely written slot": "class C: __slots__ = ('d',)\no = C()\no.d = []\n"
-    "def f(n):\n if n == 2: o.d.append(n)",
-    "rarely counted": "d = [0, 0, 0]\ndef f(n):\n if n == 2: d[n] += 1",
-    "rarely grouped": "d = {2: []}\ndef f(n):\n if n == 2: d[n].append(n)",
-    "rarely counted attributes": "class C: d = []\no = C()\no.a = 0\n"
-    "def f(n):\n if n == 2:\n  o.a += 1\n  C.d.append(n)",
-    "lazy array": "import numpy\nd = None\ndef f(n):\n global d\n if n == 2: d = numpy.ones(n)",
-    "lazy global": "d = None\ndef f(n):\n global d\n d = d or n",
-    "counter": "import collections\nd = collections.Counter()\ndef f(n): d[n] += 1",
-    "through a helper": "d = {}\ndef put(to, n): to[n] = n\ndef f(n): put(d, n)",
-    "default": "def f(n, d={}): d[n] = n",
-    "closure": "def make():\n d = {}\n return lambda n: d.setdefault(n, n)\nf = make()",
-    "class attribute": "class C: d = {}\ndef f(n): C.d[n] = n",
-    "new attribute": "class C: pass\ndef f(n): C.n = n",
-    "object": "class C:\n def m(self, n): self.n = n\no = C()\ndef f(n): o.m(n)",
-    "functools": "import functools\n@functools.cache\ndef f(n): return n",
-    "generator": "import numpy, random\ng = numpy.random.default_rng(), random.Random()\n"
-    "def f(n): return g",
-    "environment": "import logging, sys\nfrom os import environ\n"
-    "d = logging.getLogger(__name__), sys.stdout, environ\ndef f(n): return d",
-}
+TRIAL = "n = N\ndef trial(c): return {'x': n}"
 
 
 @pytest.fixture(scope="module")
@@ -143,30 +84,47 @@ def execute(code: str) -> None:
     exec(code)
 
 
-@pytest.mark.parametrize("kind", EDITS)
-def test_a_worker_is_refused_after_an_edit_but_not_after_a_comment(
-    kind: str, write: Write, pool: Any
+def test_a_worker_is_refused_after_an_edit_but_not_after_a_comment(write: Write, pool: Any) -> None:
+    text = "def trial(c): return {'#': N}"
+    measure(write(text).trial, pool)
+    measure(write(f"# why\n\n{text}  # and how\r\n").trial, pool)
+    edited = write(text, 5)
+    with pytest.raises(ValueError, match=f"executor: a worker .*{edited.__name__}"):
+        measure(edited.trial, pool)
+
+
+def test_a_sweep_without_user_code_ignores_edits_and_repeats_nothing(
+    write: Write, pool: Any
 ) -> None:
-    measure(write(EDITS[kind] + TRIAL).trial, pool)
-    measure(write("# why\n" + EDITS[kind] + TRIAL).trial, pool)
-    with pytest.raises(ValueError, match="executor: a worker"):
-        measure(write(EDITS[kind] + TRIAL, 5).trial, pool)
+    measure(write(TRIAL).trial, pool)
+    write(TRIAL, 5)
+    with mock.patch("electionlab.sweeps.run.run_chunk") as run_here:
+        el.sweep(el.Raft(3), trials=2, executor=pool)
+    run_here.assert_not_called()
 
 
-@pytest.mark.parametrize("kind", STATES)
-def test_state_that_differs_between_processes_is_no_other_code(
-    kind: str, write: Write, pool: Any
-) -> None:
-    module = write(STATES[kind] + "\ndef trial(c):\n f(c.protocol.nodes)\n return {'x': 1}")
-    for nodes, executor in ((2, None), (3, pool), (4, None), (3, pool), (5, pool)):
-        measure(module.trial, executor, nodes)
+def test_a_module_may_be_edited_while_the_sweep_runs(write: Write, pool: Any) -> None:
+    module = write(TRIAL)
+
+    def edit(done: int, planned: int) -> None:
+        if done:
+            Path(module.__file__).write_text("n = 5", encoding="utf-8")
+
+    result = measure(module.trial, pool, over={"nodes": range(1, 7)}, progress=edit)
+    assert set(result.column("x")) == {3}
 
 
-@pytest.mark.parametrize("where", ["", "site-packages"])
-def test_an_edited_protocol_is_refused(where: str, write: Write, pool: Any) -> None:
-    el.sweep(write(PROTOCOL, 3, where).f(2), trials=2, executor=pool)
-    with pytest.raises(ValueError, match=r"executor: a worker .*\.f\.on_start"):
-        el.sweep(write(PROTOCOL, 5, where).f(2), trials=2, executor=pool)
+def test_lazy_and_broken_modules_do_not_stop_a_sweep(write: Write, pool: Any) -> None:
+    module = write("")
+    Path(module.__file__).write_text("n = (", encoding="utf-8")
+    importlib.util.LazyLoader(module.__loader__).exec_module(module)
+    el.sweep(PythonRaft(3), trials=2, executor=pool)
+
+
+def test_an_edit_to_an_installed_protocol_gets_a_warning(write: Write, pool: Any) -> None:
+    el.sweep(write(PROTOCOL, 3, "site-packages").f(2), trials=2, executor=pool)
+    with pytest.warns(el.types.UsageWarning, match=r"5\.0.*3\.0"):
+        el.sweep(write(PROTOCOL, 5, "site-packages").f(2), trials=2, executor=pool)
 
 
 def test_the_rates_of_a_tradeoff_refuse_an_edited_policy(
@@ -181,16 +139,40 @@ def test_the_rates_of_a_tradeoff_refuse_an_edited_policy(
         "electionlab.sweeps.timeout_choice.run.sweep",
         lambda *given, executor, **options: el.sweep(*given, **options),
     )
-    with pytest.raises(ValueError, match=r"P\.timeout"):
+    with pytest.raises(ValueError, match="executor: a worker"):
         el.sweeps.tradeoff(raft(300), {"nodes": [3]}, trials=2, executor=pool, progress=False)
 
 
-def test_a_value_that_only_this_process_has_set_is_refused(write: Write, pool: Any) -> None:
-    module = write("n = 1\ndef trial(c): return {'x': n}")
-    measure(module.trial, pool)
-    module.n = 2
-    with pytest.raises(ValueError, match=rf"{module.__name__}\.n "):
-        measure(module.trial, pool)
+def test_a_tradeoff_warns_once_if_a_trial_differs(write: Write, pool: Any) -> None:
+    module = write("n = 200\n" + POLICIES["method"].replace("N", "n"))
+    module.n = 300
+    raft = el.Raft(3, timeout_policy=module.f)
+    effort: dict[str, Any] = {"trials": 2, "max_trials": 1000, "count_events": 1000}
+    with pytest.warns(el.types.UsageWarning, match="trial 1 at nodes=4") as caught:
+        el.sweeps.tradeoff(raft, {"nodes": [3, 4]}, **effort, executor=pool, progress=False)
+    assert len(caught) == 1
+
+
+def test_a_setting_that_workers_lack_gets_a_warning_until_it_is_passed(
+    write: Write, pool: Any
+) -> None:
+    module = write("n = 1e-9\ndef trial(c, given=None): return {'x': given or n}")
+    module.n = 2e-9
+    with pytest.warns(el.types.UsageWarning, match=r"trial 13 .*2e-09.*1e-09"):
+        assert set(measure(module.trial, pool, first_trial=10)["x"]) == {1e-9}
+    assert set(measure(functools.partial(module.trial, given=module.n), pool)["x"]) == {2e-9}
+
+
+def test_a_global_generator_gets_a_warning_unless_each_trial_seeds_it(
+    write: Write, pool: Any
+) -> None:
+    module = write(
+        "import random\ng = random.Random(1)\ndef trial(c): return {'x': g.random()}\n"
+        "def seeded(c):\n g.seed(c.seed)\n return trial(c)"
+    )
+    with pytest.warns(el.types.UsageWarning, match=r"cluster\.random"):
+        measure(module.trial, pool, trials=2)
+    measure(module.seeded, pool)
 
 
 def test_a_worker_that_reloads_a_module_is_compared_again(write: Write, pool: Any) -> None:
@@ -203,36 +185,52 @@ def test_a_worker_that_reloads_a_module_is_compared_again(write: Write, pool: An
         measure(write(text).trial, pool)
 
 
-def test_an_initializer_may_fill_a_variable(write: Write, pool: Any) -> None:
-    module = write("n = None\ndef load():\n global n\n n = 7\ndef trial(c): return {'x': n}")
-    pool.submit(module.load).result()
-    assert set(measure(module.trial, pool)["x"]) == {7}
-
-
-def test_another_version_of_a_library_is_no_other_code(
-    write: Write, pool: Any, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("error", [OSError, SystemExit, KeyboardInterrupt])
+def test_an_error_in_a_repeated_trial_does_not_cost_the_result(
+    error: type[BaseException], write: Write, pool: Any
 ) -> None:
-    monkeypatch.setattr("numpy.__version__", "1.0")
-    measure(write("import numpy\ndef trial(c): return {'x': numpy.mean([1])}").trial, pool)
+    module = write("error = None\ndef trial(c):\n if error: raise error\n return {'x': 7}")
+    module.error = error
+    if error is KeyboardInterrupt:
+        with pytest.raises(KeyboardInterrupt):
+            measure(module.trial, pool)
+        result = el.partial_result()
+    else:
+        result = measure(module.trial, pool)
+    assert list(result["x"]) == [7] * 4
 
 
-def test_a_constant_counts_although_its_object_also_holds_a_cache(write: Write, pool: Any) -> None:
-    text = "class C: pass\no = C()\no.n = N\ndef trial(c):\n o.last = c.seed\n return {'x': o.n}"
-    measure(write(text).trial, pool)
-    with pytest.raises(ValueError, match=r"\.o\.n "):
-        measure(write(text, 5).trial, pool)
+def test_missing_values_rounding_and_unused_state_are_no_difference(
+    write: Write, pool: Any
+) -> None:
+    module = write(
+        "import os\npid, parts = os.getpid(), [0.1, 0.2, 0.3]\ndef trial(c):\n print(pid)\n"
+        " return dict(x=None, y=1e999, z=parts[0] + parts[1] + parts[2], leader=2, censored=True)"
+    )
+    module.parts.reverse()
+    measure(module.trial, pool)
 
 
-def test_the_methods_of_a_parameter_are_code_too(write: Write, pool: Any) -> None:
-    def run(number: int, executor: Any) -> str:
-        text = "import dataclasses\n@dataclasses.dataclass\nclass C:\n def m(self): return N"
-        module = write(text + "\ndef trial(c, p): return {'x': p[0].m()}", number)
-        custom = el.experiments.custom(module.trial, p=[module.C()])
-        return el.sweep(el.Raft(3), experiment=custom, trials=1, executor=executor).points[0].code
-
-    assert run(3, pool) != run(5, None)
-    with pytest.raises(ValueError, match=r"\.C\.m "):
-        run(5, pool)
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"experiment": el.experiments.leader_crash(horizon_ms=100)},
+        {"until": el.sweeps.Precision("agreed_ms", "mean", 0.2), "first_trial": 5},
+        {
+            "over": {"experiment": [el.experiments.leader_crash(), el.experiments.cold_start()]},
+            "metrics": ["messages"],
+        },
+    ],
+    ids=["censored", "adaptive", "some metrics"],
+)
+def test_a_worker_gives_the_local_trials_of_protocols_and_policies_in_python(
+    options: dict[str, Any], write: Write, pool: Any
+) -> None:
+    for protocol in (PythonRaft(3), el.Raft(3, timeout_policy=write(POLICIES["method"], 200).f)):
+        local, remote = (
+            el.sweep(protocol, trials=4, executor=executor, **options) for executor in (None, pool)
+        )
+        assert remote.digest == local.digest
 
 
 @pytest.mark.parametrize("make", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.Zab, el.Lease])
@@ -256,8 +254,8 @@ def test_another_build_is_refused(pool: Any, monkeypatch: pytest.MonkeyPatch) ->
 def test_a_scripts_own_code_runs_with_each_start_method(method: str, tmp_path: Path) -> None:
     (tmp_path / "script.py").write_text(f"""{PROTOCOL}
 import concurrent.futures, multiprocessing
-N, cache = 100, {{}}
-def trial(c): return {{"x": cache.setdefault(c.seed, c.run_until_leader().at_ms)}}
+N = 100
+def trial(c): return {{"x": c.run_until_leader().at_ms}}
 if __name__ == "__main__":
     study = dict(protocol=f(2), experiment=el.experiments.custom(trial), trials=6)
     with concurrent.futures.ProcessPoolExecutor(2, multiprocessing.get_context({method!r})) as pool:
@@ -267,18 +265,12 @@ if __name__ == "__main__":
         el.sweep(**study, executor=pool)
 """)
     done = subprocess.run([sys.executable, tmp_path / "script.py"], capture_output=True, text=True)
-    assert "__main__.N " in done.stderr.splitlines()[-1]
+    assert (done.returncode, done.stderr.count("UsageWarning")) == (0, 1), done.stderr
+    assert re.search(r"200\.0.*100\.0", done.stderr)
 
 
 @pytest.mark.filterwarnings("ignore")
 def test_dask_runs_the_present_code_of_a_notebooks_cell(client: Any) -> None:
-    need_a_module = {"beside a lock", "cached helper", "dict with attributes", "file name"}
-    for kind in sorted(EDITS.keys() - need_a_module):
-        for number in (3, 5):
-            # All cells use the same names, so one that has a cache could hide a false alarm.
-            client.run(exec, f"import {workers.__name__} as w; w._changed_by_trials.clear()", {})
-            used = defined(EDITS[kind], number)
-            measure(lambda c, used=used: {"x": 1}, client, trials=1)
     for ms in (100, 500):
         result = el.sweep(defined(PROTOCOL, ms)(2), trials=2, executor=client)
         assert set(result["agreed_ms"]) == {ms}

@@ -11,7 +11,7 @@ import dataclasses
 import math
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from electionlab._core import trial_metrics
@@ -50,7 +50,13 @@ from electionlab.sweeps.rare_events import silences, spurious
 from electionlab.sweeps.rare_events.repeated_faults import check_faults
 from electionlab.sweeps.rare_events.spurious import Rate
 from electionlab.sweeps.result import FAILOVER_METRICS, Sweep
-from electionlab.sweeps.run import Precision, requested_metrics, sweep, warnings_of
+from electionlab.sweeps.run import (
+    Precision,
+    requested_metrics,
+    sweep,
+    warn_unless_reproducible,
+    warnings_of,
+)
 from electionlab.sweeps.samplers import points_of
 from electionlab.sweeps.timeout_choice.choice import (
     ACCEPTABLE,
@@ -227,6 +233,7 @@ def tradeoff(
                         )
                     else:
                         break
+            warn_unless_reproducible(search.sweep, save)
     if warning := search.sweep._violation_warning():
         warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
     # Bad settings are expected here, so what `sweep` would warn of is only noted.
@@ -298,6 +305,10 @@ class _Search:
         for point in points:
             self.failovers[point] = self._failover(point)
 
+    @cached_property
+    def _check(self) -> CodeCheck:
+        return CodeCheck(has_user_code=any(point.code for point in self.sweep.points))
+
     def estimate_rates(self, pool: Pool[int], points: Sequence[int]) -> None:
         """Estimates the rates of some points, roughly at first and thoroughly the second time."""
         waiting, planned, job = list(points), self.finished + len(points), silences.Job()
@@ -316,8 +327,7 @@ class _Search:
                     if pool.shares_memory:
                         pool.submit(point, spurious.estimate_rate, *work, threads, job)
                     else:
-                        check = CodeCheck(self.sweep.points[point])
-                        pool.submit(point, check.run, spurious.estimate_rate, *work, threads)
+                        pool.submit(point, self._check.run, spurious.estimate_rate, *work, threads)
                 if ended := pool.next(POLL_S):
                     point, future = ended
                     if point in self.rates:
