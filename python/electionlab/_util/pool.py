@@ -6,6 +6,7 @@ import contextlib
 import ctypes
 import math
 import multiprocessing
+import os
 import pickle
 import platform
 import queue
@@ -47,6 +48,8 @@ RESTART_ADVICE = (
 
 #: In a worker process, the pools of which Ctrl-C has ended a job.
 _interrupted_pools: set[uuid.UUID] = set()
+#: The calls that are in flight on Dask, by the ids of their pool and of the process that owns it.
+_dask_calls: dict[tuple[uuid.UUID, int], dict[uuid.UUID, tuple[Any, ...]]] = {}
 
 
 def _run_in_process(pool: uuid.UUID, function: Callable[..., Any], *args: Any) -> Any:
@@ -73,9 +76,14 @@ def _run_in_process(pool: uuid.UUID, function: Callable[..., Any], *args: Any) -
             signal.signal(signal.SIGINT, handler)
 
 
-def _run_pickled(call: bytes) -> Any:
+def _run_pickled(job: uuid.UUID, pool: uuid.UUID, call: bytes) -> Any:
+    # In the process that defined a class, cloudpickle would replace its methods with copies that
+    # have their own globals. So a worker that is a thread of that process takes the original call.
+    originals = _dask_calls.get((pool, os.getpid()))
+    if originals is not None and job not in originals:
+        return None  # The pool was closed.
     try:
-        function, *args = pickle.loads(call)
+        function, *args = pickle.loads(call) if originals is None else originals[job]
     except (ImportError, AttributeError) as error:
         raise ValueError(
             f"executor: a worker on {platform.node()} cannot load your code ({error}). Your "
@@ -116,6 +124,9 @@ class Pool(Generic[Tag]):
         self.is_dask = hasattr(executor, "get_executor") and hasattr(executor, "nthreads")
         self.stopping = threading.Event()
         self._id = uuid.uuid4()
+        self._originals = None
+        if self.is_dask or type(executor).__name__ == "ClientExecutor":  # `Client.get_executor()`
+            self._originals = _dask_calls.setdefault((self._id, os.getpid()), {})
         self._is_closed = False
         self._working_threads: set[int] = set()
         self._threads_lock = threading.Lock()
@@ -162,11 +173,13 @@ class Pool(Generic[Tag]):
         call = (function, *args)
         if self.shares_memory:
             call = (self._run_until_closed, *call)
-        elif self.is_dask:
+        elif self._originals is not None:
             import cloudpickle  # which comes with Dask
 
+            job = uuid.uuid4()
+            self._originals[job] = call
             # Dask would unpickle the job in its scheduler too, which then needs the user's modules.
-            call = (_run_pickled, cloudpickle.dumps(call))
+            call = (_run_pickled, job, self._id, cloudpickle.dumps(call))
         else:
             call = (_run_in_process, self._id, *call)
         self._submit(tag, call, 0)
@@ -226,6 +239,8 @@ class Pool(Generic[Tag]):
         if error is not None and losses < (MAX_RETRIES if is_lost else int(self.is_dask)):
             self._submit(tag, call, losses + 1)
             return None
+        if self._originals:
+            del self._originals[call[1]]
         if isinstance(error, BrokenExecutor):
             add_note(
                 error,
@@ -250,6 +265,8 @@ class Pool(Generic[Tag]):
         with self._threads_lock:
             self._is_closed = True
         self.stop()
+        if self._originals:
+            self._originals.clear()
         if self.is_local:
             self._executor.shutdown(wait=False, cancel_futures=True)
         if self._working_threads:

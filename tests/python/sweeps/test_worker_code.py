@@ -277,6 +277,18 @@ def test_dask_runs_the_present_code_of_a_notebooks_cell(client: Any) -> None:
 
 
 @pytest.mark.filterwarnings("ignore")
+def test_dask_on_threads_sees_a_changed_global_of_a_class(folder: Path) -> None:
+    from distributed import Client
+
+    protocol = defined(PROTOCOL.replace(", N)", ", wait_ms)"), 0)
+    variables = protocol.on_start.__globals__
+    with Client(processes=False, dashboard_address="127.0.0.1:0", local_directory=folder) as client:
+        for ms, executor in ((100, client), (300, client.get_executor()), (500, client)):
+            variables["wait_ms"] = ms
+            assert set(el.sweep(protocol(2), trials=2, executor=executor)["agreed_ms"]) == {ms}
+
+
+@pytest.mark.filterwarnings("ignore")
 def test_a_refusal_keeps_the_journal_and_new_workers_continue_it(
     write: Write, client: Any, tmp_path: Path
 ) -> None:
