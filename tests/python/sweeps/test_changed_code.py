@@ -155,6 +155,42 @@ def test_resuming_warns_of_a_change_that_the_hash_misses(
     assert str(saved["save"]) in str(caught[0].message)
 
 
+def test_resuming_anyway_uses_the_newest_saved_trials(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("electionlab.sweeps.chunks.LONG_S", 1000)  # Each sweep saves one batch.
+
+    def run(row: dict[str, int], stamp: int = 0, **options: Any) -> list[float]:
+        experiment = custom(lambda cluster, stamp=stamp: row)
+        options = {"trials": 8, "resume": True, "save": tmp_path / "j", "threads": 1, **options}
+        return list(el.sweep(el.Raft(3), experiment=experiment, **options)["t"])
+
+    run({"t": 100, "dropped": 0}, first_trial=8)
+    with pytest.warns(el.types.UsageWarning, match="anyway"):
+        run({"t": 100})
+    with pytest.warns(el.types.UsageWarning, match="anyway"):
+        run({"t": 900}, first_trial=2, trials=4)
+    saved = (tmp_path / "j").read_bytes()
+    assert run({"t": 900}, stamp=1, resume="anyway", first_trial=2, trials=4) == [900] * 4
+    assert (tmp_path / "j").read_bytes() == saved
+    assert run({"t": 900}, stamp=2, resume="anyway", trials=10) == [900] * 10
+    with pytest.warns(el.types.UsageWarning, match=r"500.*900"):
+        assert run({"t": 500}, resume="anyway") == [900] * 8
+
+
+@pytest.mark.slow
+def test_a_tradeoff_resumes_anyway_with_the_trials_that_it_added(tmp_path: Path) -> None:
+    policy = defined(POLICIES["method"], 500)
+    study: dict[str, Any] = {"trials": 4, "max_trials": 1000, "count_events": 1000}
+    study |= {"tolerated_per_month": 1e9, "save": tmp_path / "j", "progress": False}
+    raft, over = el.Raft(3, timeout_policy=policy), {"heartbeat_interval_ms": [50, 51]}
+    assert min(el.sweeps.tradeoff(raft, over, **study).sweep.trials) > 4
+    saved = (tmp_path / "j").read_bytes()
+    type(policy).stamp = 1
+    el.sweeps.tradeoff(raft, over, **study, resume="anyway")
+    assert (tmp_path / "j").read_bytes() == saved
+
+
 def test_only_saved_trials_run_twice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     experiment = custom(lambda cluster: {"t": sys.stdout.write(".")})
     for calls in (5, 2):
@@ -215,9 +251,9 @@ def test_results_of_different_code_cannot_be_added() -> None:
 
 def test_protocols_that_differ_only_in_code_can_be_compared(tmp_path: Path) -> None:
     old, new = defined(PROTOCOL, 100), defined(PROTOCOL, 500)
-    for _ in range(2):
+    for resume in (True, True, "anyway"):
         over = {"protocol": [old(2), new(2)]}
-        result = el.sweep(over=over, trials=1, save=tmp_path / "j", resume=True)
+        result = el.sweep(over=over, trials=1, save=tmp_path / "j", resume=resume)
         np.testing.assert_array_equal(result.column("agreed_ms"), [100, 500])
     assert [point.values["protocol"] for point in result.points] == [
         "f(nodes=2) #1",

@@ -222,6 +222,7 @@ def test_grids_and_zips_give_the_right_points() -> None:
         ({"until": 0.01}, "until=0.01: must be an electionlab.sweeps.Precision"),
         ({"until": el.sweeps.Precision("agreed")}, "metrics='agreed'"),
         ({"resume": True}, "resume=True: needs save="),
+        ({"resume": "always"}, "resume='always': .*anyway"),
         ({"executor": 3}, "executor=3: must be a concurrent.futures.Executor"),
         ({"experiment": "crash"}, "experiment='crash': must be an experiment"),
         ({"progress": "yes"}, "progress='yes'"),

@@ -12,7 +12,7 @@ import math
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from electionlab._core import trial_metrics
 from electionlab._util.call_errors import explained
@@ -109,7 +109,7 @@ def tradeoff(
     threads: int = 0,
     executor: Any = None,
     save: str | os.PathLike[str] | None = None,
-    resume: bool = False,
+    resume: bool | Literal["anyway"] = False,
     progress: bool | CountCallback | None = None,
 ) -> Tradeoff:
     """Finds the setting with the fastest failover among those with few enough spurious elections.
@@ -228,9 +228,8 @@ def tradeoff(
                     if points := search.undecided():
                         search.estimate_rates(pool, points)
                     elif until is None and (points := search.tied(_MAX_GROWTH * trials)):
-                        search.add_failovers(
-                            partial(run_sweep, resume=save is not None), points, first_trial
-                        )
+                        resumed = partial(run_sweep, resume=resume or save is not None)
+                        search.add_failovers(resumed, points, first_trial)
                     else:
                         break
             warn_unless_reproducible(search.sweep, save)
