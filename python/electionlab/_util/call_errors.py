@@ -13,6 +13,8 @@ import inspect
 import numbers
 import os
 import re
+import sys
+import traceback
 import types
 import typing
 from collections.abc import Callable, Mapping, Sequence
@@ -24,6 +26,10 @@ from electionlab._util.validation import meant
 P = ParamSpec("P")
 T = TypeVar("T")
 C = TypeVar("C", bound=Callable[..., Any])
+
+# `concurrent` is left out, because an error from another process has lost the user's frames.
+_LIBRARIES = {"electionlab", "matplotlib", "numpy", "pandas", "pyarrow", "scipy"}
+_LIBRARIES |= sys.stdlib_module_names - {"concurrent"}
 
 
 class CallError(ValueError, TypeError):
@@ -58,6 +64,12 @@ def explained(target: C) -> C:
     return cast(C, target)
 
 
+def may_be_users(error: Exception) -> bool:
+    """Whether a caught error may come from the user's own code, and so must not be replaced."""
+    modules = (f.f_globals.get("__name__", "") for f, _ in traceback.walk_tb(error.__traceback__))
+    return any(module.partition(".")[0] not in _LIBRARIES for module in modules)
+
+
 def _wrap_function(
     function: Callable[P, T], name: str, described_by: object = None
 ) -> Callable[P, T]:
@@ -74,6 +86,8 @@ def _wrap_function(
         try:
             return function(*args, **kwargs)
         except (TypeError, ValueError, AttributeError, IndexError) as error:
+            if may_be_users(error):
+                raise
             problem = None
             if type(error) is TypeError:
                 problem = _signature_mismatch(
@@ -161,14 +175,6 @@ class _InvalidCall:
             advice = f"to save them, add .figure.savefig({extra!r})"
             return f"{extra!r}: {self.name} returns axes; {advice}"
         problem = f"{extra!r}: {self.name} takes {_listed(self.placed)} by position"
-        # A number cannot be meant for a flag, so often only one keyword is left.
-        fitting = [
-            each
-            for each in keywords
-            if isinstance(self.named[each].default, bool) == isinstance(extra, bool)
-        ]
-        if len(fitting) == 1:
-            return f"{problem}; write {fitting[0]}={extra!r}"
         if keywords:
             return f"{problem}; use one of the keywords {', '.join(keywords)}"
         return f"{problem} and nothing else"

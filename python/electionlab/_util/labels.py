@@ -9,7 +9,7 @@ import itertools
 import re
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any, Protocol, runtime_checkable
 
 from electionlab import _core
 from electionlab._util.validation import UsageWarning, user_stacklevel, whole_number
@@ -20,6 +20,7 @@ Label = int | str
 NodesArgument = int | Iterable[Label]
 
 
+@runtime_checkable
 class NamesNode(Protocol):
     """An object that stands for a node, such as a `Leader` or a `Node`."""
 

@@ -46,6 +46,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("el.Cluster('raft', nodes=5)", ValueError, "Raft(nodes="),
     ("el.Cluster(5)", ValueError, "protocol Raft(nodes=5)"),
     ("el.Cluster(el.presets['etcd'])", ValueError, "make("),
+    ("el.sweep([el.Bully(5), el.Ring(5)])", ValueError, "over={'protocol'"),
     ("el.sweep(el.presets['etcd'])", ValueError, "make("),
     ("el.Cluster(el.Raft(5), 7)", ValueError, "seed"),
     ("el.Cluster(el.Raft(5), pre_vote=True)", ValueError, "Raft(pre_vote="),
