@@ -208,9 +208,8 @@ class Watch:
         thorough = calls <= _FIRST_CALLS or calls % _PERIOD == 0
         if self._snapshot.is_stale(thorough):  # the user's script may change what it likes
             self._take_snapshot(protocol)
-        generators = None
-        if self._names_generator or thorough or _every_draw.get():
-            generators = _global_generators()
+        # Other threads draw too, as on a Dask worker, so a change alone does not prove a fault.
+        generators = _global_generators() if self._names_generator or _every_draw.get() else None
         snapshot = self._snapshot
         try:
             result = handler(*arguments)

@@ -1279,17 +1279,33 @@ def test_a_change_of_shared_state_warns_in_a_run_and_fails_a_check(name: str) ->
         el.checker.check_eventually(ticking(SHARED_CHANGES[name])(2), lambda _: False)
 
 
-def test_a_run_survives_that_another_thread_is_importing_numpys_generator(
+def test_a_check_survives_that_another_thread_is_importing_numpys_generator(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.delattr(np.random, "get_state")
-    el.Cluster(ticking(lambda _: None)(2), seed=1).run_for(100)
+    assert el.check(ticking(lambda _: None)(2)).exhausted
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_handler_is_not_blamed_for_the_random_numbers_of_another_thread() -> None:
+    other = threading.Thread(target=random.random)
+
+    class Waiting(el.UserProtocol):
+        def on_start(self, ctx: Any) -> None:
+            other.start()
+            other.join()
+
+        def view(self, ctx: Any) -> Any:
+            return "follower", None, 0
+
+    el.Cluster(Waiting(1), seed=1).run_for(10)
+    assert other.ident is not None
 
 
 @pytest.mark.parametrize(
     "act", [lambda p: p.large.append(1), functools.partial(lambda _: random.random())]
 )
-def test_a_check_sees_the_late_changes_that_a_run_only_samples(act: Any) -> None:
+def test_a_check_sees_the_late_changes_that_a_run_can_miss(act: Any) -> None:
     with pytest.raises(ValueError, match=r"ctx\.random"):
         el.check(ticking(act, at=40)(1), threads=2)
 
@@ -1345,6 +1361,24 @@ def test_a_misspelt_handler_or_hook_is_named(wrong: str, right: str) -> None:
     value = {} if wrong == "invariant" else lambda self, ctx: None
     with pytest.warns(el.types.UsageWarning, match=f"{wrong}.* {right}"):
         type("Misspelt", (el.UserProtocol,), {"messages": ("Hello",), wrong: value})(3)
+
+
+@pytest.mark.filterwarnings("error")
+def test_the_helpers_of_a_handler_and_of_its_override_are_not_called_misspelt() -> None:
+    class Parent(el.UserProtocol):
+        def on_start(self, ctx: Any) -> None:
+            self.on_ping()
+
+        def on_ping(self) -> None: ...
+
+    class Child(Parent):
+        def on_start(self, ctx: Any) -> None:
+            super().on_start(ctx)
+            self.on_pong()
+
+        def on_pong(self) -> None: ...
+
+    Child(3)
 
 
 def test_a_class_attribute_that_is_used_as_an_option_shows_the_constructor() -> None:
