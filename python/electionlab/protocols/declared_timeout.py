@@ -28,7 +28,9 @@ def timeout_of(protocol: Protocol | UserProtocol) -> Timeout:
     longest = protocol.facts["time_scale_ms"]
     if isinstance(protocol, UserProtocol) or own_policy(protocol):
         return Timeout(None, longest)
-    times = [time for name, time in protocol.options.items() if name.endswith("_ms")]
+    options = protocol.options
+    names = [name for name in ("leader_timeout_ms", "election_timeout_ms") if name in options]
+    times = [options[name] for name in names or options if name.endswith("_ms")]
     if any(isinstance(time, dict) for time in times):  # a distribution
         return Timeout(None, longest)
     starts = (time[0] for time in times if isinstance(time, list) and time[1:] == [longest])

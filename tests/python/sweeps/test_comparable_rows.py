@@ -98,6 +98,17 @@ def test_a_sweep_of_a_ring_names_its_order(ring: Any, order: str) -> None:
     assert order in plot_text.caption(result)
 
 
+def test_the_declared_timeout_ignores_another_option_that_ends_at_the_same_time() -> None:
+    protocols = {
+        "100-200": el.Bully(3, leader_timeout_ms=(100, 200), answer_timeout_ms=200),
+        "120-200": el.Ring(3, leader_timeout_ms=(120, 200), ack_timeout_ms=200),
+        "300": el.Raft(3, election_timeout_ms=300, candidate_timeout_ms=(100, 300)),
+        "150": el.Lease(3, lease_ttl_ms=150, retry_interval_ms=(30, 150)),
+    }
+    result = sweep(over={"protocol": list(protocols.values())})
+    assert list(result.to_frame()["declared_timeout_ms"]) == list(protocols)
+
+
 def test_protocols_with_different_timeouts_show_them(tmp_path: Path) -> None:
     result = sweep(over={"protocol": ["raft", "bully", "lease"], "nodes": [3]})
     result.to_parquet(tmp_path / "result.parquet")
