@@ -426,15 +426,18 @@ class Tradeoff:
         records, unswept = [], tables.unswept_values(self.sweep)
         for k, (one, said) in enumerate(zip(self.settings, self._verdicts(), strict=True)):
             record = one.values | {n: own[k] for n, own in unswept.items() if n not in one.values}
+            monthly = one.spurious_per_month
+            if monthly.low <= 0 < monthly.high < math.inf:  # the table says "at most"
+                monthly = dataclasses.replace(monthly, value=monthly.high, at_most=True)
             for name, unit, found in (
                 ("failover", "_ms", one.failover_ms),
-                ("spurious", "_per_month", one.spurious_per_month),
+                ("spurious", "_per_month", monthly),
                 ("split_brain", "", one.split_brain),
             ):
                 ends = (found.value, found.low, found.high) if found else (math.nan,) * 3
                 record |= zip((name + e + unit for e in ("", "_low", "_high")), ends, strict=True)
             record["failover_at_least"] = one.failover_ms.at_least
-            record["spurious_at_most"] = one.spurious_per_month.at_most
-            record["largest_cause"] = one.spurious_per_month.largest_cause
+            record["spurious_at_most"] = monthly.at_most
+            record["largest_cause"] = monthly.largest_cause
             records.append({**record, "verdict": said})
         return pd.DataFrame(records)

@@ -70,6 +70,15 @@ def test_the_text_names_the_settings_that_may_be_as_good_as_the_best() -> None:
     assert "&lt;note&gt;" in result._repr_html_()
 
 
+def test_the_frame_gives_the_upper_end_of_a_rate_that_is_printed_as_a_bound() -> None:
+    rates = Estimate(0.3, 0, 110, 9, 0), Estimate(0, 0, 900, 9, 0), about(5), about(0)
+    result = made(*((about(100), rate, "") for rate in rates))
+    assert "at most 110" in str(result)
+    frame = result.to_frame()
+    assert list(frame["spurious_per_month"]) == [110, 900, 5, 0]
+    assert list(frame["spurious_at_most"]) == [True, True, False, False]
+
+
 def test_a_bound_that_is_rejected_for_its_lower_end_shows_that_end() -> None:
     assert "12 to 140" in str(made((about(100), Estimate(99, 12, 140, 9, 0, at_most=True), "")))
 
