@@ -14,6 +14,7 @@ import matplotlib as mpl
 import matplotlib.pyplot as plt
 import numpy as np
 import pytest
+from scipy import stats
 
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import make_protocol
@@ -53,6 +54,12 @@ def test_published_numbers_are_those_that_the_paper_quotes() -> None:
         assert beside.trials == (100 if curve == "150-150" else 1000)
         assert beside.ks_limit == pytest.approx(1.36 / math.sqrt(beside.trials))
         assert 0.999 not in beside.quantiles_ms or curve != "150-150"  # one step is one percent
+
+
+def test_the_limit_counts_the_noise_of_both_samples() -> None:
+    (limit,) = fig16.run(250, curves=["100-200"]).table()["ks_limit"]
+    effective_trials = 250 * 1000 // (250 + 1000)
+    assert limit == pytest.approx(stats.kstwo.ppf(0.95, effective_trials), rel=0.02)
 
 
 def test_ks_distance_matches_a_hand_calculation() -> None:

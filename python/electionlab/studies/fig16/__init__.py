@@ -393,16 +393,16 @@ class Fig16:
         Returns:
             One row per curve, with trials, mean_ms, min_ms, p50_ms, p99_ms, max_ms, censored (the
             share of abandoned trials), the matching published_... columns, ks (see `ks_distance`)
-            and ks_limit (see `Published.ks_limit`). An abandoned trial counts with the time limit.
-            A column such as mean_at_least marks the values that are then only lower bounds.
-            Published columns are NaN for curves that are not in the paper.
+            and ks_limit (like `Published.ks_limit`, but for the noise of both samples). An
+            abandoned trial counts with the time limit. A column such as mean_at_least then marks
+            the lower bounds. Published columns are NaN for curves that are not in the paper.
         """
         import pandas as pd
 
         known = published()
         lines = []
         for curve, times in self.failover_ms.items():
-            beside = known.get(curve)
+            beside, own_limit = known.get(curve), 1.36 / math.sqrt(len(times))
             lines.append(
                 {
                     "curve": curve,
@@ -416,7 +416,7 @@ class Fig16:
                     "published_p99_ms": beside.quantiles_ms[0.99] if beside else math.nan,
                     "published_max_ms": beside.max_ms if beside else math.nan,
                     "ks": ks_distance(times, beside.quantiles_ms) if beside else math.nan,
-                    "ks_limit": beside.ks_limit if beside else math.nan,
+                    "ks_limit": math.hypot(beside.ks_limit, own_limit) if beside else math.nan,
                 }
             )
         return pd.DataFrame(lines)
