@@ -327,7 +327,7 @@ def test_pre_vote_is_about_as_fast_as_plain_raft() -> None:
     first, second = (found.measurement(n, "failover_ms_p50").value for n in found.protocols)
     assert first == pytest.approx(second, rel=0.3)
     assert not found.differences
-    table = str(found).split("\n\n")[1]
+    table = str(found).split("\n\n")[0]
     assert table.splitlines()[0].split() == " ".join(REQUIREMENTS).split()
 
 
@@ -487,7 +487,7 @@ def test_a_protocol_that_elects_once_has_no_cell_under_the_headings_of_failovers
 ) -> None:
     assert cell(three, "le_lann", "failover time") == cell(three, "raft", "election time") == "-"
     assert cell(three, "le_lann", ": messages") == "25"
-    _, repeated, once, _ = str(three).split("\n\n")
+    repeated, once, _ = str(three).split("\n\n")
     assert ("le_lann" in repeated, "le_lann" in once, "raft" in once) == (False, True, False)
     page = three._repr_html_()
     assert all(heading in page for heading in three.table().columns)
