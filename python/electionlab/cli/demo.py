@@ -38,7 +38,7 @@ print(cluster.run_until_new_leader(agreed=True))
 """
 
 SWEEP_SCRIPT = """\
-# Why are Raft's timeouts random? This crashes 1,000 leaders for each range of timeouts.
+# Why are Raft's timeouts random? This crashes 10,000 leaders for each range of timeouts.
 import electionlab as el
 
 ranges = [(150, 165), (150, 200), (150, 300)]

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
 
 _SHOWN_FAILOVERS = 3
+_STAGES = {"detection_ms": "detection", "elected_ms": "until elected", "agreed_ms": "until agreed"}
 
 
 def outcome_of(cluster: Cluster) -> dict[str, Any]:
@@ -79,16 +80,13 @@ def measure_lines(cluster: Cluster) -> list[str]:
     lines = [f"Messages: {traffic['sent']} sent{kinds and f' ({kinds})'}; {lost} lost", outcome]
     failovers = list(metrics["failovers"])
     for failover in failovers[:_SHOWN_FAILOVERS]:
-        names = {
-            "detection_ms": "detection",
-            "elected_ms": "until elected",
-            "agreed_ms": "until agreed",
-        }
         missing = "never" if failover == failovers[-1] else "not before the next loss"
         values = ", ".join(
             f"{words} " + (f"{failover[name]:.3f} ms" if _is_number(failover[name]) else missing)
-            for name, words in names.items()
+            for name, words in _STAGES.items()
         )
+        if failover == failovers[-1] and not any(_is_number(failover[name]) for name in _STAGES):
+            values = "never replaced"
         lines.append(f"Node {failover['leader']} lost at {failover['lost_ms']:.3f} ms: {values}")
     if len(failovers) > _SHOWN_FAILOVERS:
         lines.append(f"These are the first {_SHOWN_FAILOVERS} of {len(failovers):,} failovers")

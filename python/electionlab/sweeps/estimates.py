@@ -240,7 +240,7 @@ def _censored_estimate(
     """Returns an estimate that censored trials have widened, with a warning that says so."""
     count = int(np.count_nonzero(censored))
     effect = "the value is only a lower bound" if at_least else "the interval is open"
-    ended = f"reached {HORIZON} unfinished, or ended while the metric still grew"
+    ended = f"were cut short, for example by {HORIZON}"
     warning = f"{count:,} of {censored.size:,} trials {ended}, so {effect}"
     return Estimate(value, low, high, censored.size, count, at_least, warning)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import electionlab as el
-from electionlab.cluster.narration import outcome_lines, outcome_of
+from electionlab.cluster.narration import measure_lines, outcome_lines, outcome_of
 from electionlab.traces.narration import narrate
 
 
@@ -23,3 +23,13 @@ def test_node_0_is_not_mistaken_for_no_node() -> None:
     text = "\n".join(outcome_lines(cluster))
     assert "node 0 cannot reach" in text
     assert f"nodes {cluster.leader} and 0" in text
+
+
+def test_a_loss_lists_its_stages_only_once_one_is_reached() -> None:
+    cluster = el.Cluster(el.Raft(2), seed=1, initial_leader=1)
+    cluster.run(until=100)
+    cluster.crash(1)
+    assert "Node 1 lost at 100.000 ms: never replaced" in measure_lines(cluster)
+    cluster.run(until=1000)
+    detection_ms = cluster.metrics["failovers"][0]["detection_ms"]
+    assert f"detection {detection_ms:.3f} ms" in "\n".join(measure_lines(cluster))
