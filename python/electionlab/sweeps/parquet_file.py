@@ -23,6 +23,7 @@ from electionlab.sweeps import tables
 from electionlab.sweeps.censoring import lower_bounds
 from electionlab.sweeps.chunks import FLAGS, Columns, concatenate_read_only
 from electionlab.sweeps.estimates import Array
+from electionlab.sweeps.journal import is_journal
 from electionlab.sweeps.leader_columns import LEADER_COLUMNS, from_arrow, members_of, to_labels
 from electionlab.sweeps.points import Point, plain_value
 from electionlab.sweeps.shared_samples import pack, unpack
@@ -156,6 +157,11 @@ def read(cls: type[Sweep], source: Path) -> Sweep:
     import pyarrow as pa
 
     untrusted.require_regular_file(source.stat(), source)
+    if is_journal(source):
+        raise ValueError(
+            f"path={str(source)!r}: is a journal, not a Parquet file. To get its trials, repeat "
+            f"the sweep with save={str(source)!r} and resume=True"
+        )
     try:
         return _load(cls, source)
     except untrusted.UntrustedFileError as error:

@@ -47,6 +47,11 @@ def test_a_journal_stays_if_it_has_other_trials(nodes: int, trials: int, stays: 
     assert (JOURNAL.name in call(*SWEEP, "--resume").stderr) == JOURNAL.exists() == stays
 
 
+def test_a_journal_in_place_of_the_file_is_recognized() -> None:
+    el.sweep(el.Bully(3), trials=2, save=JOURNAL)
+    assert "--resume" in call("sweep", JOURNAL.name, code=2).stderr
+
+
 def test_a_finished_sweep_is_not_resumed() -> None:
     describe()
     call(*SWEEP, "--trials", "50")

@@ -271,3 +271,17 @@ def test_forked_workers_do_not_keep_the_lock(tmp_path: Path) -> None:
                 el.Raft(3), trials=trials, executor=pool, save=tmp_path / "j", resume=True
             )
             assert result.trials == (trials,)
+
+
+@pytest.mark.parametrize("name", ["run.parquet", "run.CSV"])
+def test_a_name_that_promises_another_format_is_refused(name: str, tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match=r"run\.journal"):
+        run(save=tmp_path / name)
+    assert not any(tmp_path.iterdir())
+
+
+def test_a_journal_is_recognized_and_resumed_under_any_name(journal: Path) -> None:
+    path = journal.rename(journal.with_suffix(".parquet"))
+    with pytest.raises(ValueError, match="resume=True"):
+        el.sweeps.Sweep.read_parquet(path)
+    assert run(save=path, resume=True).digest == run().digest
