@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.delays import Delay, empirical, percentiles
+from electionlab.delays import Delay, _make_delay, empirical
 
 Array = npt.NDArray[np.float64]
 
@@ -117,7 +117,7 @@ def _from_times_by_share(times: Mapping[float, float], min_ms: float) -> Delay:
     by_percent = {round(100 - 100 * share, 12): ms for share, ms in times.items()}
     percents = sorted(percent for percent in by_percent if 0 < percent < 100)
     ordered = np.clip(sorted(by_percent[percent] for percent in percents), 1e-6, 1e9)
-    return percentiles(zip(percents, ordered, strict=True), min_ms=min_ms)
+    return _make_delay("percentiles", times_ms=np.c_[percents, ordered].tolist(), min_ms=min_ms)
 
 
 @functools.lru_cache(maxsize=512)

@@ -194,3 +194,40 @@ def test_samples_that_an_action_sets_are_delivered_in_order_too(otherwise: Any) 
     cluster = el.Cluster(el.Bully(3), initial_leader=3, seed=1)
     cluster.set_link(el.Link(one_way_delay_ms=STALLS, **otherwise))
     assert overtakes(cluster) == bool(otherwise)
+
+
+#: These summarise 17,533 real round trips, of which the longest took 1,567 ms.
+REAL_PINGS = {50: 20, 95: 34, 99: 284}
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        REAL_PINGS,
+        {90: 30, 95: 34, 99: 284},
+        {25: 0.01, 75: 0.03, 80: 0.03, 90: 0.04, 95: 0.05, 98: 1},
+    ],
+    ids=str,
+)
+def test_a_steep_last_piece_continues_as_from_the_median(given: dict[float, float]) -> None:
+    delay, last = delays.percentiles(given), max(given)
+    drawn = delay.sample_ms(400_000)
+    assert np.percentile(drawn, list(given)) == pytest.approx(list(given.values()), rel=0.05)
+    from_median = delays.percentiles({50: np.median(drawn), last: given[last]}).sample_ms(400_000)
+    assert np.sort(drawn)[-1000:] == pytest.approx(np.sort(from_median)[-1000:], rel=0.01)
+    shown = eval(repr(delay), {"percentiles": dict})
+    assert dict(shown["times_ms"]) == given
+
+
+@pytest.mark.parametrize(
+    "given", [{50: 8, 99: 60}, {95: 34, 99: 284}, {50: 5, 90: 50, 99: 60}, {5: 1, 10: 1, 50: 9}]
+)
+def test_a_tail_that_is_no_steeper_than_the_body_stays(given: dict[float, float]) -> None:
+    assert dict(delays.percentiles(given).spec["times_ms"]) == given
+
+
+@pytest.mark.filterwarnings("ignore:.*could not be measured")
+def test_percentiles_give_about_the_failover_time_of_their_samples() -> None:
+    network = el.Network(round_trip_ms=delays.percentiles(REAL_PINGS))
+    result = el.sweep(el.Lease(3), network=network, trials=2000)
+    assert np.nanpercentile(result["agreed_ms"], 99) == pytest.approx(1042, rel=0.3)
