@@ -127,9 +127,7 @@ class TimeAxis:
             label = f"event (steps by hand take no time; all at {style.digits(self.times[0])} ms)"
         if self.factor > 1:
             label += f"; yellow: time is stretched {self.factor:,}-fold"
-        if self._numbers and self.takes_time:
-            label += "; violet: events by hand, which take no time"
-        elif self.steps and self.takes_time:
+        if self.steps and self.takes_time:
             label += "; violet: no time passes"
         ax.set_xlabel(style.wrap_to_axes(ax, label, 15), fontsize=style.FONT_SIZE + 1)
         ax.tick_params(axis="x", labelsize=style.FONT_SIZE)

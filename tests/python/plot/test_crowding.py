@@ -143,3 +143,62 @@ def test_a_leader_that_takes_up_its_lease_again_wins_no_election() -> None:
     labels = [t.get_text() for t in cluster.trace.plot().texts if t.get_gid() == "subject-left-out"]
     counted = sum(int(label.split()[0]) for label in labels if label[0].isdigit())
     assert 0 < counted < cluster.trace.leaders().epoch.nunique()
+
+
+def is_drawn(ax: Axes, messages: Any) -> Any:
+    """For each of these messages, whether an arrow begins at its time of sending."""
+    return abs(arrows(ax)[:, :1] - messages.sent_ms.to_numpy()).min(axis=0) < 1e-3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("writes", "gap_ms"), [(1, 0), (5, 230), (100, 20), (100, 1), (50, 0)])
+@pytest.mark.parametrize("name", ["raft_log", "multi_paxos"])
+def test_a_few_writes_are_drawn_and_many_are_no_block(name: str, writes: int, gap_ms: int) -> None:
+    cluster = el.Cluster(PROTOCOLS[name](5), seed=5, initial_leader=5)
+    cluster.run_for(300)
+    cluster.isolate([1, 2])
+    cluster.run_for(2010)
+    times = []
+    for value in range(writes):
+        times.append(cluster.now)
+        cluster.propose(value + 1)
+        cluster.run_for(gap_ms)
+    cluster.run_for(8000)
+    ax, messages = cluster.trace.plot(), cluster.trace.messages()
+    for at in times if writes <= 5 else times[:1]:
+        assert is_drawn(ax, messages[messages.sent_ms == at]).any()
+    assert len(arrows(ax)) < 60
+    assert len(arrows(ax)) + left_out(ax) == len(messages)
+    # The failed elections are counted beside the two lanes of the minority.
+    heights = [t.get_position()[1] for t in ax.texts if t.get_gid() == "subject-left-out"]
+    assert max(heights) < 1.5
+
+
+@pytest.mark.parametrize("write_delay_ms", [0, 10])
+def test_the_ballot_that_chooses_a_value_is_drawn(write_delay_ms: float) -> None:
+    paxos = el.Paxos(3, proposers=[1], values=[7, 8, 9])
+    cluster = el.Cluster(paxos, seed=1, machine=el.Machine(write_delay_ms=write_delay_ms))
+    cluster.isolate(1)
+    cluster.run_for(5000)
+    cluster.heal()
+    cluster.run_for(500)
+    ballot = cluster.trace.messages().query("fate == 'delivered'")
+    assert "Accepted" in set(ballot.kind)
+    assert (arrows(cluster.trace.plot())[:, 0] >= ballot.sent_ms.min()).sum() == len(ballot)
+
+
+def test_a_duel_is_drawn_until_an_accept_is_refused() -> None:
+    paxos = el.Paxos(3, proposers=[1, 2], propose_after_ms=0, stagger_ms=5, backoff_ms=6)
+    cluster = el.Cluster(paxos, network=el.Network(one_way_delay_ms=10), seed=1)
+    cluster.run_for(1000)
+    messages = cluster.trace.messages()
+    refused_ms = messages.query("kind == 'Accept'").delivered_ms.min()
+    assert is_drawn(cluster.trace.plot(), messages[messages.sent_ms <= refused_ms]).all()
+
+
+def test_a_follower_keeps_its_line_where_messages_are_left_out() -> None:
+    cluster = el.Cluster(el.Paxos(5, proposers=[1]), seed=1)
+    cluster.partition([1, 2], [3, 4, 5])
+    cluster.run_for(5000)
+    (lines,) = [c for c in cluster.trace.plot().collections if c.get_gid() == "role-follower"]
+    assert np.min(lines.get_linewidth()) > 0
