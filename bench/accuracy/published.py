@@ -33,7 +33,7 @@ from electionlab.plot import charts, sizes, style
 from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.formulas import split_vote_probability, swim_detection_periods
-from electionlab.sweeps.intervals import of_mean, of_quantile, of_share
+from electionlab.sweeps.intervals import of_mean, of_share, quantile_with_ends
 from electionlab.sweeps.run import sweep
 
 _X_NAMES = {
@@ -324,7 +324,7 @@ def wan(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Reproductio
             *of_mean(took),
             mean_ms,
             float(np.quantile(took, 0.999)),
-            *of_quantile(took, 0.999),
+            *quantile_with_ends(took, 0.999)[::2],
             slowest_ms,
         )
         for (failed, mean_ms, slowest_ms), took in zip(QUOTED_WAN, found, strict=True)

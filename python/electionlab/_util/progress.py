@@ -271,15 +271,3 @@ def deferred_ctrl_c() -> Iterator[Callable[[], bool]]:
         if pressed:
             # This also replaces the error of a worker process that the same Ctrl-C has ended.
             raise KeyboardInterrupt from None
-
-
-__all__ = [
-    "bytes_text",
-    "count_progress",
-    "deferred_ctrl_c",
-    "forget_partial_result",
-    "keep_on_ctrl_c",
-    "partial_result",
-    "search_progress",
-    "show_status",
-]

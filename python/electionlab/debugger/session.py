@@ -19,9 +19,6 @@ from electionlab.debugger.page import SavedRun, name_of, page_of
 from electionlab.model import placement
 from electionlab.traces.trace import Trace
 
-#: The kinds of action, such as "crash", that the debugger's web page may request.
-ACTIONS = frozenset(_core.session_actions)
-
 Positions = Mapping[Any, tuple[float, float]]
 
 
@@ -168,6 +165,3 @@ def checked_bookmarks(bookmarks: Mapping[str, int] | None, events: int) -> list[
         }
         for name, event in bookmarks.items()
     ]
-
-
-__all__ = ["ACTIONS", "Session"]

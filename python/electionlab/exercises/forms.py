@@ -151,17 +151,6 @@ def range_ms(said: Any) -> tuple[float, float]:
     return low, high
 
 
-def instance(kind: type[T], what: str) -> Form[T]:
-    """Returns the form of an object of a class, which a student knows as ``what``."""
-
-    def read(said: Any) -> T:
-        if not isinstance(said, kind):
-            raise _wrong_form_error(said, what)
-        return said
-
-    return read
-
-
 def action(kind: str) -> Form[Action]:
     """Returns the form of an action of one kind, such as "crash".
 

@@ -345,6 +345,3 @@ class Runner:
         if done:
             progress.seconds_per_trial = seconds / done
         return progress, first, count, columns, seconds
-
-
-__all__: Sequence[str] = ["FLAGS", "Columns", "Progress", "Runner", "run_chunk", "size_of"]

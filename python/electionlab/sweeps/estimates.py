@@ -8,7 +8,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
@@ -389,6 +389,3 @@ def difference(a: Estimate, b: Estimate, correlation: float = 0.0) -> Estimate:
 def split_unit(metric: str) -> tuple[str, str]:
     """Splits a metric's name from its unit, so "agreed_ms" gives ("agreed", "_ms")."""
     return (metric[:-3], "_ms") if metric.endswith("_ms") else (metric, "")
-
-
-__all__: Sequence[str] = ["Estimate", "Statistic", "above", "check_statistic", "estimate"]

@@ -208,23 +208,12 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
     return back(odds - half), back(odds + half)
 
 
-def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
-    """A confidence interval for a quantile, from order statistics.
-
-    The interval is valid for any continuous distribution.
-
-    The number of values below the quantile has a binomial distribution. An end is infinite if there
-    are too few values for a 95 % limit on that side. Both limits are NaN if there are no values.
-    """
-    known = np.asarray(values, dtype=np.float64)
-    if known.size == 0:
-        return _UNKNOWN_INTERVAL
-    low, _, high = quantile_with_ends(known, level)
-    return low, high
-
-
 def quantile_with_ends(values: npt.NDArray[Any], level: float) -> tuple[float, float, float]:
-    """Returns (low, quantile, high) as for `of_quantile`, from at least one value and no NaN."""
+    """Returns (low, quantile, high) by order statistics, from at least one value and no NaN.
+
+    The interval is valid for any continuous distribution, because the number of values below the
+    quantile is binomial. An end is infinite if there are too few values for a 95 % limit there.
+    """
     size = values.size
     low, high = _interval_ranks(size, level)
     middle = max(0, math.ceil(level * size - 1e-9) - 1)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
@@ -109,6 +109,3 @@ def _from_definition(point: Point) -> Point:
     except (KeyError, TypeError, AttributeError) as error:
         raise ValueError(f"cluster: the saved point was altered ({error!r})") from None
     return dataclasses.replace(point, work=work, protocol=protocol)
-
-
-__all__: Sequence[str] = ["first_difference", "replay_trial", "start_trial"]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from typing import Any, get_type_hints
 
 import numpy as np
@@ -154,6 +154,3 @@ def points_of(over: Any) -> list[dict[str, Any]]:
     if len(found) > MAX_POINTS:
         raise ValueError(f"over: {len(found):,} points; must be at most {MAX_POINTS:,}")
     return [{name: _python_number(each[name]) for name in found[0]} for each in found]
-
-
-__all__: Sequence[str] = ["NamedValue", "grid", "named", "points_of", "zipped"]

@@ -13,7 +13,7 @@ import pytest
 
 import electionlab as el
 from electionlab import _core, actions
-from electionlab.debugger.session import ACTIONS, Session
+from electionlab.debugger.session import Session
 from tests.support import ROOT, messages_in_flight, settled, whole_state
 
 # --- one name everywhere --------------------------------------------------------------------------
@@ -46,7 +46,7 @@ def test_an_action_has_the_same_name_everywhere() -> None:
     for name in functions:
         assert name in el.actions.__all__
         assert callable(getattr(el.Cluster, name)), name
-    assert {*ACTIONS, "at", "when", "at_random", "reseed"} == functions
+    assert {*_core.session_actions, "at", "when", "at_random", "reseed"} == functions
 
 
 # --- manual actions are recorded ------------------------------------------------------------------

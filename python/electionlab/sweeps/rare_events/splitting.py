@@ -513,6 +513,3 @@ def _reliability_warning(
             "to lose at the fault, or still had one afterwards"
         )
     return "; ".join(found) or None
-
-
-__all__: Sequence[str] = ["Tail", "tail"]
