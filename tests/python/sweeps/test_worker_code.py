@@ -196,7 +196,8 @@ def test_an_error_in_a_repeated_trial_does_not_cost_the_result(
             measure(module.trial, pool)
         result = el.partial_result()
     else:
-        result = measure(module.trial, pool)
+        with pytest.warns(el.types.UsageWarning, match=error.__name__):
+            result = measure(module.trial, pool)
     assert list(result["x"]) == [7] * 4
 
 
