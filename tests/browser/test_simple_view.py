@@ -194,6 +194,107 @@ def test_a_held_key_does_not_press_the_fault_that_takes_the_focus(
         wait_until(lambda: page.evaluate("1") and cluster.event_count > events, "it acts")
 
 
+def read_on(page: Any, button: str, last: str) -> str:
+    """Presses a button until the sentence contains `last`, and returns all that was told."""
+    told = [caption(page)]
+    while last not in told[-1]:
+        assert len(told) < 30, told
+        page.dispatch_event(button, "click")
+        told.append(caption(page))
+    return " ".join(told)
+
+
+@pytest.fixture(scope="module")
+def lost_quorum(tmp_path_factory: Any) -> str:
+    """The address of a saved page, in which a quorum is lost at 2 s and returns at 60 s."""
+    cluster = el.Cluster(el.Raft(5), seed=7, initial_leader=3)
+    cluster.run_for(2000)
+    for node in (1, 2, 3):
+        cluster.crash(node)
+    cluster.run_for(58_000)
+    cluster.restart(3)
+    path = Path(tmp_path_factory.mktemp("saved"), "run.html")
+    cluster.trace.to_html(path)
+    return path.as_uri()
+
+
+def test_next_and_back_cross_a_minute_without_a_quorum(browser: Any, lost_quorum: str) -> None:
+    with Watched(browser, reduced_motion="reduce") as watched:
+        page = watched.page
+        page.goto(lost_quorum)
+        told = read_on(page, ".el-main", "Node 3 restarts")
+        assert "Node 3 crashes" in told
+        assert "Waiting will not help" not in told
+        assert page.inner_text(".el-clock") == "60.0 s"
+        expect(page.locator(".el-tenures .el-cross")).to_have_count(0)  # it marks a short crash
+        assert "Node 3 crashes" in read_on(page, ".el-back", "computers need one leader")
+        assert not watched.errors
+
+
+def test_a_click_replaces_the_recorded_remedy_until_it_is_undone(
+    browser: Any, lost_quorum: str
+) -> None:
+    with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
+        page = watched.page
+        page.goto(lost_quorum)
+        read_on(page, ".el-main", "Node 3 restarts")
+        page.click("[data-node='1']")
+        read_on(page, ".el-back", "Node 3 crashes")
+        page.click("[data-node='4']")
+        read_on(page, ".el-main", "Waiting will not help")
+        page.click(".el-undo")
+        read_on(page, ".el-main", "Node 1 restarts")
+        assert not watched.errors
+
+
+def test_a_replay_reaches_a_late_action_and_starts_again(browser: Any, tmp_path: Path) -> None:
+    cluster = el.Cluster(el.Bully(3), seed=7)
+    cluster.run(max_events=4200)
+    cluster.crash(1)
+    cluster.trace.to_html(tmp_path / "run.html")
+    with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
+        page = watched.page
+        page.add_init_script("delete window.WebAssembly")
+        page.goto((tmp_path / "run.html").as_uri())
+        read_on(page, ".el-main", "Node 1 crashes")
+        page.click("text=Start again")
+        expect(page.locator(".el-clock")).to_have_text("0 ms")
+        assert not watched.errors
+
+
+def test_next_passes_a_long_queue_and_reaches_scheduled_actions(
+    browser: Any, tmp_path: Path
+) -> None:
+    cluster = el.Cluster(el.Raft(3), seed=7, initial_leader=3)
+    cluster.run_for(100)
+    cluster.pause(3)
+    cluster.run_for(20_000)
+    cluster.resume(3)
+    cluster.run_for(100)
+    cluster.crash(3, restart_after_ms=5000)
+    cluster.run_for(5000)
+    cluster.trace.to_html(tmp_path / "run.html")
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.page.goto((tmp_path / "run.html").as_uri())
+        told = read_on(watched.page, ".el-main", "Node 3 restarts")
+        assert re.findall("pauses|wakes|crashes", told) == ["pauses", "wakes", "crashes"]
+        assert not watched.errors
+
+
+def test_clicks_on_next_wait_for_a_kernel_that_loads_a_late_action(browser: Any) -> None:
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster.run_for(60_000)
+    cluster.crash(5)
+    cluster.seek(0)
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.show(Session(cluster), view="simple")
+        skip_to(watched.page, "Node 5 keeps leading")
+        watched.page.evaluate(CLICK_ALL, [".el-main"] * 2)
+        expect_caption(watched.page, "No more heartbeats come from node 5")
+        assert cluster.event_count == 0
+        assert not watched.errors
+
+
 def test_a_long_run_opens_at_its_current_time(browser: Any) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
     cluster.run(max_events=3000)

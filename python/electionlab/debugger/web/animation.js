@@ -27,6 +27,7 @@ export class RunAnimation {
         this.freeFrom = freeFrom; // the page generates its own sentences after this event
         this.invites = true; // whether a sentence may suggest a crash or a repair
         this.lastStep = undefined; // playback pauses after this event; see `lastStepOf`
+        this.marks = []; // the recorded actions, changes of leader and violations, as [event, ...]
         this.states = [];
         this.rows = [];
         this.recorded = { states: [], rows: [] }; // with the engine's times
@@ -40,9 +41,16 @@ export class RunAnimation {
     get from() {
         return this.states[0].now;
     }
+    // The first mark that is not loaded yet, unless a teacher's sentences tell that part.
+    get nextMark() {
+        const after = this.complete ? Infinity : Math.max(this.last, this.freeFrom);
+        return this.marks.find(([event]) => event > after);
+    }
 
     // Appends the states after consecutive events. The first is complete, and the others are diffs.
+    // If they do not continue the loaded events, they replace them.
     add({ states, rows, complete, ahead }) {
+        if (states[0].event !== this.last) this.recorded = { states: [], rows: [] };
         const { recorded } = this;
         let state = recorded.states.pop() || null;
         states.forEach((given, i) => {
@@ -223,9 +231,8 @@ export class RunAnimation {
     restarts() {
         return this.rows.filter((row) => row.action === "restart" && row.node).map((row) => {
             const at = row.time_ns / 1e6, { node } = row;
-            const crash = this.rows.findLast((other) => other.step < row.step &&
-                other.node === node && ["crash", "restart"].includes(other.action));
-            return { node, at, from: crash?.action === "crash" ? crash.time_ns / 1e6 : at };
+            const before = this.roles[node].findLast((period) => period.at < at - 1e-6);
+            return { node, at, from: before?.role === "down" ? before.at : at };
         });
     }
 
@@ -317,8 +324,8 @@ export class RunAnimation {
         const live = members.filter((x, i) => x.role !== "down" &&
             membershipOf(i + 1, state, this.about) === "voter");
         const [leader, rival] = members.filter((x) => x.role === "leader");
-        const starting = Object.values(state.pending)
-            .some((p) => p.kind === "start" && p.at <= state.now);
+        const starting = Object.keys(state.nodes)
+            .some((n) => state.pending[`start${n}`]?.at <= state.now);
         return live.includes(leader) && !rival && !starting &&
             live.every((x) => x.leader === leader.leader);
     }

@@ -197,10 +197,19 @@ export class SavedSource extends PageSource {
 
     async start() {
         const recording = new Recording(await unpacked(this.script).text());
-        this.player = recording;
+        this.player = this.recording = recording;
         this.inspected = recording.head.inspected;
         this.whyReplay = this.script.dataset.replay || await this.goLive(recording);
         this.player.ask({ do: "seek", event: recording.head.opens_at ?? 0 });
+    }
+
+    // The recording already has the states, which the engine computes slowly if queues are long.
+    async ask(request) {
+        const { recording } = this, count = 200; // as in a reply of the engine
+        const isRecorded = request.do === "animation" && !this.changed && !this.readOnly &&
+            request.event + count < recording?.head.events;
+        if (!isRecorded) return super.ask(request);
+        return { ...recording.ask({ ...request, count }), ahead: !recording.head.about.by_hand };
     }
 
     // Starts the engine on the recorded run. Returns "" on success, and otherwise the reason.

@@ -376,10 +376,12 @@ function repairOf(run, { nodes, cuts, diagnosis }) {
 }
 
 // A fault can keep the nodes from agreeing, while their timers keep the run going forever. Then the
-// sentences go on until every timer has run out once, and a last one says what to try.
+// sentences go on until every timer has run out once, and a last one says what to try, unless the
+// recording has more to show.
 function ended(found, run) {
     const { animation } = run, { states, rows, freeFrom, flight } = animation, end = states.at(-1);
-    const isScripted = Object.values(end.pending).some(({ kind }) => kind === "action");
+    const isScripted = !animation.nextMark &&
+        Object.values(end.pending).some(({ kind }) => kind === "action");
     if (!animation.ahead || end.event <= freeFrom || isScripted) return found;
     const leaders = run.leaders(end), repair = repairOf(run, end);
     const isHindered = leaders.length ? end.diagnosis.state !== "agreed" || end.cuts.length
@@ -394,6 +396,7 @@ function ended(found, run) {
     const noticed = Math.max(since.now, ...timers) + 10 * flight;
     if (noticed > end.now && !animation.complete) return found;
     const kept = found.filter(({ at }) => at <= noticed);
+    if (animation.nextMark) return kept;
     const at = Math.max(since.now, ...kept.map((one) => one.at)) + 10 * flight;
     const stays = !leaders.length ? "Waiting will not help."
         : `${capital(run.group(leaders))} ${leaders.length > 1 ? "keep" : "keeps"} leading.`;
@@ -516,7 +519,7 @@ export function sentencesOf(animation) {
     const stuck = run.live(end).every((n) => !["leader", "paused"].includes(end.nodes[n].role)) &&
         end.diagnosis?.success !== "value";
     if (animation.ahead && end.event > freeFrom && !Object.keys(end.pending).length && stuck &&
-        run.live(end).length) {
+        run.live(end).length && !animation.nextMark) {
         say(end.now, "No timer is running and no message is in flight, so nobody is elected.");
     }
     return retired(scheduled(merged(ended(found, run), run), animation), animation);

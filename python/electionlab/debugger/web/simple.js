@@ -21,6 +21,8 @@ export const ICONS = {
 const MAX_IDLE_SECONDS = 180; // playback pauses after this many seconds without a new sentence
 // Limits the work for a moment beyond the run's end, to 3,000 events if few messages are in flight.
 const MAX_PREVIEW = 180_000;
+// An event that is more than MAX_GAP events away is loaded with only CONTEXT events before it.
+const MAX_GAP = 1000, CONTEXT = 150;
 const MIN_NAMED_LANE = 10; // in pixels; a thinner lane has no text
 
 export const iconButton = (name, title, action) => make("button",
@@ -191,16 +193,15 @@ export class SimpleView {
         // In homework, the student chooses the actions, and the task may allow only a few.
         this.animation.invites = !this.source.isHomework;
         if (!this.source.changed) this.animation.lastStep = lastStepOf(reply.timeline);
-        // A run that is in progress opens at its current event. Of a long run, only the last 150
-        // events before it are loaded.
+        this.animation.marks = reply.timeline.marks;
+        // A run that is in progress opens at its current event.
         const now = this.story || this.source.readOnly ? 0 : reply.snapshot.event;
         const wanted = moment ?? (now ? reply.snapshot.now : 0);
-        await this.load(now > 1000 ? now - 150 : 0);
+        await this.load(now > MAX_GAP ? now - CONTEXT : 0);
         const short = () => this.animation.last < lastMark || (this.animation.until <= wanted &&
             (this.animation.last < reply.last ||
                 this.animation.states.reduce((n, s) => n + 50 + pendingIn(s), 0) < MAX_PREVIEW));
-        for (let more = 0; more < 99 && !this.animation.complete && short(); more++)
-            await this.load();
+        await this.loadWhile(short);
         if (this.closed || !this.animation.states.length) return;
         // "Undo" survives a visit to the full view, unless the run has changed there.
         const { branch, last, undone = [] } = this.frame.beforeMore ?? {};
@@ -252,14 +253,53 @@ export class SimpleView {
         this.drawnAxis = null;
     }
 
+    async loadWhile(isShort) {
+        for (let more = 0; more < 99 && !this.animation.complete && isShort(); more++)
+            await this.load();
+    }
+
+    // Loads the events around `event`, and also those since `from` unless they are too many.
+    async loadAround(event, from) {
+        await this.load(event - from > MAX_GAP ? event - CONTEXT : from);
+        await this.loadWhile(() => this.animation.last < event + CONTEXT);
+    }
+
+    // Loads the next sentence. If one more batch of events has none, it skips to the next mark.
+    async loadLater() {
+        const { animation } = this, next = this.sentenceNow() + 1;
+        const isMissing = () => !animation.sentences[next] && animation.nextMark;
+        if (isMissing()) await this.load();
+        if (isMissing()) {
+            const [event, ms, , , action] = animation.nextMark;
+            await this.loadAround(event, animation.last);
+            if (action) this.t = animation.steps.momentOf(ms, event) - 0.001;
+        }
+        // One instant can take many batches, as when a node wakes up to a long queue.
+        await this.loadWhile(() => animation.sentences[this.sentenceNow() + 1]?.at >= animation.to);
+    }
+
+    // Goes back over skipped events, to the last sentence before them.
+    async loadEarlier() {
+        const { animation } = this, [first] = animation.recorded.states;
+        await this.loadAround(animation.marks.findLast(([at]) => at <= first.event)?.[0] ?? 0, 0);
+        this.t = Math.min(animation.steps.momentOf(first.now), animation.to);
+        this.t = animation.sentences[this.sentenceNow()].at;
+    }
+
     // --- playing ---------------------------------------------------------------------------------
 
     togglePlay() {
         return this.enqueue(() => {
             const { complete, length } = this.animation;
-            if (!this.playing && complete && this.seconds >= length - 0.01) this.seconds = 0;
-            this.play(!this.playing);
+            const isOver = !this.playing && complete && this.seconds >= length - 0.01;
+            return isOver ? this.startAgain() : this.play(!this.playing);
         });
+    }
+
+    async startAgain() {
+        if (this.animation.states[0].event) await this.load(0);
+        this.t = this.animation.from;
+        this.play(true);
     }
 
     play(on) {
@@ -305,15 +345,19 @@ export class SimpleView {
     // Moves to the previous or next sentence. If playback is paused, it plays the next sentence and
     // pauses again.
     sentence(way) {
-        this.enqueue(() => { this.moveBySentence(way); });
+        this.enqueue(() => this.moveBySentence(way));
     }
 
-    moveBySentence(way) {
+    async moveBySentence(way) {
+        if (way > 0) await this.loadLater();
         const { animation } = this, now = this.sentenceNow(),
             starts = (i) => animation.secondsAt(animation.sentences[i].at) + 0.002;
         if (way > 0 && this.isStuck) return undefined;
         const begun = this.seconds - starts(now) > 1.2;
-        if (way < 0 && !begun && now === 0 && this.chapter > 0) return this.open(this.chapter - 1);
+        if (way < 0 && !begun && now === 0) {
+            if (animation.states[0].event) return this.loadEarlier();
+            if (this.chapter > 0) return this.loadChapter(this.chapter - 1);
+        }
         const to = clip(way < 0 && begun ? now : now + way, 0, animation.sentences.length - 1);
         if (to === now && way > 0) this.seconds = animation.length;
         else this.seconds = starts(to);
@@ -330,7 +374,7 @@ export class SimpleView {
     // --- the buttons below the sentence ----------------------------------------------------------
 
     get isLastSentence() {
-        return this.sentenceNow() >= this.animation.sentences.length - 1;
+        return !this.animation.sentences[this.sentenceNow() + 1] && !this.animation.nextMark;
     }
 
     // Whether the run goes on forever, although nothing new happens until the reader acts.
@@ -356,7 +400,7 @@ export class SimpleView {
         if (last && this.chapter > 0) return ["Start again", () => this.open(0)];
         if (last && (this.crashable || this.isStuck)) return ["Next"];
         if (last && animation.complete) return ["Start again",
-            () => { this.seconds = 0; this.play(true); }];
+            () => this.enqueue(() => this.startAgain())];
         return ["Next", () => this.sentence(1)];
     }
 
@@ -463,6 +507,7 @@ export class SimpleView {
         else {
             this.title.textContent = this.chapters[this.chapter].title;
             animation.cutAfter(event);
+            animation.marks = reply.timeline.marks;
             if (request.do === "undo") Object.assign(animation, told);
             await this.load(event);
             // The engine rounds the time of an action to nanoseconds.

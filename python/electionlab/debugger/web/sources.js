@@ -99,7 +99,7 @@ export class Recording {
                 return this.state({ idle: this.event >= last });
             case "animation": {
                 const from = clip(request.event, 0, last),
-                    to = Math.min(from + ANIMATION_EVENTS, last);
+                    to = Math.min(from + (request.count ?? ANIMATION_EVENTS), last);
                 const states = [this.snapshot(from)], rows = [];
                 for (let event = from + 1; event <= to; event++) {
                     const line = JSON.parse(this.lines[1 + this.rows + event]);
