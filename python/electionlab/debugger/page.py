@@ -11,9 +11,13 @@ from typing import Any
 from electionlab._util.files import write_atomically
 from electionlab._util.validation import whole_number
 from electionlab.debugger.bundle import (
+    ENGINE,
     EmbeddedRun,
     View,
+    checked_view,
     join_page,
+    script,
+    style,
 )
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.traces.trace import Trace
@@ -99,3 +103,16 @@ def page_of(
 def write_page(target: Path, text: str) -> None:
     """Writes an HTML page to ``target``. An existing file is replaced atomically."""
     write_atomically(target, [text])
+
+
+__all__ = [
+    "ENGINE",
+    "SavedRun",
+    "View",
+    "checked_view",
+    "name_of",
+    "page_of",
+    "script",
+    "style",
+    "write_page",
+]

@@ -33,7 +33,8 @@ from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.formulas import nfd_s_quality
 from electionlab.sweeps.plot_text import describe_links, links_between
-from electionlab.sweeps.run import Sweep, sweep
+from electionlab.sweeps.result import Sweep
+from electionlab.sweeps.run import sweep
 
 if TYPE_CHECKING:
     import pandas as pd
