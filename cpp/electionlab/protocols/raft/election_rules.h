@@ -99,8 +99,8 @@ bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, 
         effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}", m.term);
         return false;
     }
-    Bug::vote_cleared_by_leader(s, ctx);
-    Bug::vote_cleared_on_step_down(s, ctx);
+    Bug::vote_cleared_by_leader(s, ctx, effects);
+    Bug::vote_cleared_on_step_down(s, ctx, effects);
     follow(s, ctx, from, effects);
     return true;
 }

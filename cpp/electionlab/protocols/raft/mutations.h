@@ -87,6 +87,16 @@ struct RaftBugs {
         return std::nullopt;
     }
 
+    /// The note lets a trace show the step that breaks the rule.
+    EL_SMALL static void forget_vote(State& s, Effects& effects) {
+        if (s.disk.voted_for != no_node) {
+            effects.note(
+                "[forgets_vote] forgets that it voted for node {candidate:node} in term {term}",
+                s.disk.voted_for, s.disk.current_term);
+            s.disk.voted_for = no_node;
+        }
+    }
+
     /// Erases the vote at a restart if this bug is injected. The effect is the same as if the vote
     /// had never been written to the disk.
     static void vote_not_persisted(State& s, const Context& ctx) {
@@ -95,16 +105,16 @@ struct RaftBugs {
         }
     }
 
-    EL_HOT static void vote_cleared_by_leader(State& s, const Context& ctx) {
+    EL_HOT static void vote_cleared_by_leader(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.has(RaftMutation::vote_cleared_by_leader)) {
-            s.disk.voted_for = no_node;
+            forget_vote(s, effects);
         }
     }
 
-    EL_HOT static void vote_cleared_on_step_down(State& s, const Context& ctx) {
+    EL_HOT static void vote_cleared_on_step_down(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.has(RaftMutation::vote_cleared_on_step_down) &&
             (s.memory.role != Role::follower || s.memory.extensions.pre_candidate)) {
-            s.disk.voted_for = no_node;
+            forget_vote(s, effects);
         }
     }
 
