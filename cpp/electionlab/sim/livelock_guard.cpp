@@ -13,12 +13,9 @@ void LivelockGuard::count(Instant now, std::int64_t events) {
     since_ = now;
     if (events_ >= std::max(std::int64_t{100'000}, 20 * actors_ * actors_)) {
         const std::string at = format_number("%.3f ms", now.to_ms());
-        throw std::runtime_error(
-            std::to_string(events_) + " events at " + at +
-            ": time stands still. Does a timer of 0 ms keep resetting itself, "
-            "or do nodes keep answering each other with no delay? Retries can also "
-            "pile up behind one very slow message on a link that keeps the order, as links with "
-            "measured delays do unless you give fifo=False.");
+        throw std::runtime_error(std::to_string(events_) + " events at " + at +
+                                 ": time stands still. Does a timer of 0 ms keep resetting itself, "
+                                 "or do nodes keep answering each other with no delay?");
     }
 }
 

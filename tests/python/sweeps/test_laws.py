@@ -149,3 +149,31 @@ def test_an_initial_leader_survives_every_delay_that_a_running_cluster_survives(
         # A cluster that cannot elect a leader on these links never comes to run on them.
         cold = start(delay_ms, seed, None)
         assert is_calm(fresh) or not cold.run_until_leader(agreed=True, max_events=5000), delay_ms
+
+
+@pytest.mark.parametrize(
+    "network",
+    [
+        {"loss_probability": 0.1},
+        {"duplicate_probability": 0.2},
+        {"loss_probability": 0.02, "transport": "tcp"},
+        {"one_way_delay_ms": (30, 70)},
+    ],
+    ids=["loss", "duplicates", "tcp", "slow"],
+)
+@pytest.mark.parametrize(
+    "kind", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.Zab, el.ZkRecipe, el.Lease]
+)
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+def test_a_bad_network_costs_at_most_ten_times_the_events(kind: Any, network: Any) -> None:
+    def events(seed: int, **link: Any) -> int:
+        cluster = el.Cluster(kind(24), network=el.Network(**link), seed=seed, record=False)
+        cluster.run(until=1500, max_events=150_000)
+        if cluster.leader:
+            cluster.crash("leader")
+        cluster.run(until=3000, max_events=150_000)
+        assert cluster.now == 3000, f"seed {seed}"
+        return cluster.event_count
+
+    for seed in range(5):
+        assert events(seed, **network) <= 10 * events(seed), f"seed {seed}"

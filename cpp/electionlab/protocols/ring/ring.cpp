@@ -18,6 +18,11 @@ NodeId successor(NodeId node, const Ring::Context& ctx) {
     return ctx.options.successor(node, ctx.members);
 }
 
+// The highest node that has joined a list. It wins unless the initiator is higher and still alive.
+NodeId highest_joined(const IdList& visited) {
+    return visited.size() < 2 ? no_node : *std::max_element(visited.begin() + 1, visited.end());
+}
+
 }  // namespace
 
 // Rule 1. An initiator sends its successor a list that contains only itself.
@@ -38,11 +43,15 @@ void Ring::join_election(State& s, const Context& ctx, Effects& effects) {
 void Ring::on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects) {
     effects.send(from, Ack{m.number});
     if (!m.visited.contains(ctx.self)) {
+        join_election(s, ctx, effects);
+        IdList visited = m.visited.with(ctx.self);
+        if (drops_copy(s, no_node, visited, effects)) {
+            return;
+        }
         effects.note(
             "[joins_list] adds itself to the list from node {initiator:node} and forwards it",
             m.visited.front());
-        join_election(s, ctx, effects);
-        return forward(s, ctx, no_node, m.visited.with(ctx.self), effects);
+        return forward(s, ctx, no_node, std::move(visited), effects);
     }
     if (m.visited.front() != ctx.self && ctx.options.mutations.has(RingMutation::orphans_pass)) {
         effects.note("[forwards_list_again] has seen this list before but forwards it anyway");
@@ -84,8 +93,10 @@ void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects
             leader);
     }
     follow(s, ctx, leader, effects);
-    if (!ctx.options.mutations.has(RingMutation::no_coordinator_round)) {
-        forward(s, ctx, leader, IdList{ctx.self}, effects);
+    const IdList informed{ctx.self};
+    if (!ctx.options.mutations.has(RingMutation::no_coordinator_round) &&
+        !drops_copy(s, leader, informed, effects)) {
+        forward(s, ctx, leader, informed, effects);
     }
 }
 
@@ -96,11 +107,14 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, E
             "[discards_announcement] discards the announcement because it has forwarded it before");
         return;
     }
+    follow(s, ctx, m.leader, effects);
+    if (drops_copy(s, m.leader, m.visited, effects)) {
+        return;
+    }
     effects.note(
         "[forwards_announcement] accepts node {leader:node} as its leader and forwards the "
         "announcement",
         m.leader);
-    follow(s, ctx, m.leader, effects);
     forward(s, ctx, m.leader, m.visited.with(ctx.self), effects);
 }
 
@@ -148,6 +162,20 @@ void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effe
     }
     s.memory.outbox.push_back({leader, std::move(ids), s.memory.next_number++});
     send_to_target(s, s.memory.outbox.back(), effects);
+}
+
+// A deviation. A node that was skipped because it was slow, or because its Ack was lost, still
+// forwards its copy, so copies would multiply at every hop. A message is dropped if an
+// unacknowledged one began at the same node, and announces the same leader or lists a node as high.
+bool Ring::drops_copy(const State& s, NodeId leader, const IdList& ids, Effects& effects) {
+    for (const Unacknowledged& sent : s.memory.outbox) {
+        if (sent.leader == leader && sent.ids.front() == ids.front() &&
+            (leader != no_node || highest_joined(sent.ids) >= highest_joined(ids))) {
+            effects.note("[drops_copy] has just forwarded such a message, so it drops this copy");
+            return true;
+        }
+    }
+    return false;
 }
 
 void Ring::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effects) {

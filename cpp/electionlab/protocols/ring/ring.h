@@ -12,7 +12,8 @@
 // Deviations:  If an initiator dies, its message stops at the first node that sees the message
 //              twice, so nothing circulates forever. If a node receives a heartbeat from a node
 //              with a higher id than its leader's, it follows the sender. Two concurrent elections
-//              therefore end with one leader.
+//              therefore end with one leader. A node drops copies of a message that it has sent and
+//              that is not yet acknowledged, because they would multiply at every hop.
 // Assumptions: Delays are bounded, and nodes fail only by crashing. A slow node may be skipped, and
 //              is then missing from the list. So is a node that restarts during an election, which
 //              may then follow a lower node.
@@ -195,6 +196,7 @@ struct Ring {
     static void follow(State& s, const Context& ctx, NodeId leader, DurationRange timeout,
                        Effects& effects);
     static void forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects);
+    static bool drops_copy(const State& s, NodeId leader, const IdList& ids, Effects& effects);
     static void skip_successor(State& s, const Context& ctx, Effects& effects);
     static void send_to_target(const State& s, const Unacknowledged& message, Effects& effects);
 };

@@ -262,6 +262,45 @@ TEST_CASE("ring: an announcement stops after it has circled the ring", "[ring]")
     CHECK(node.sent<Ring::Coordinator>().empty());
 }
 
+TEST_CASE(
+    "ring: a copy of an unacknowledged list is dropped, unless it has collected a higher node",
+    "[ring]") {
+    RingNode node(1, 6);
+    node.initial_leader = 6;
+    node.start();
+    const auto forwards = [&](const IdList& visited) {
+        node.receive(visited.ids().back(), Ring::Election{visited, 1});
+        CHECK(node.sent<Ring::Ack>().size() == 1);
+        return !node.sent<Ring::Election>().empty();
+    };
+    CHECK(forwards({6, 3}));
+    CHECK_FALSE(forwards({6, 3}));
+    CHECK_FALSE(forwards({6, 2}));
+    CHECK(forwards({6, 4, 3}));  // node 4 wins if the initiator has died
+    CHECK(forwards({5, 3}));
+    node.receive(2, Ring::Ack{node.state.memory.outbox.back().number});
+    CHECK(forwards({5, 3}));
+}
+
+TEST_CASE("ring: a copy of an unacknowledged announcement is obeyed, but not forwarded", "[ring]") {
+    RingNode node(3, 5);
+    node.start();
+    const auto forwards = [&](NodeId leader, const IdList& visited) {
+        node.receive(2, Ring::Coordinator{leader, visited, 1});
+        CHECK(node.view().leader == leader);
+        return !node.sent<Ring::Coordinator>().empty();
+    };
+    CHECK(forwards(5, {1}));
+    CHECK(forwards(4, {1}));
+    CHECK_FALSE(forwards(5, {1, 2}));
+    CHECK(forwards(5, {2}));
+    // Two copies of the node's own list return, and it announces their result once.
+    node.receive(2, Ring::Election{IdList{3, 5, 2}, 2});
+    CHECK(node.sent<Ring::Coordinator>().size() == 1);
+    node.receive(2, Ring::Election{IdList{3, 4, 5, 2}, 3});
+    CHECK(node.sent<Ring::Coordinator>().empty());
+}
+
 TEST_CASE("ring: each side of a partition elects its own leader, and a heal ends that",
           "[ring][split_brain]") {
     Story s("ring", 5, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 5}});
