@@ -287,6 +287,13 @@ def test_a_stale_write_is_reported_if_it_is_accepted(reader: Reader, fencing: An
     assert any("stale write" in line for line in reader.standings) == (fencing == "none")
 
 
+def test_a_minority_of_promises_is_not_told_as_the_reason_to_lead(reader: Reader) -> None:
+    reader.open(el.Cluster(el.MultiPaxos(5), seed=7))
+    told = " ".join(reader.captions())
+    assert "leads in ballot" in told
+    assert "2 of 5" not in told
+
+
 def test_a_teachers_sentence_waits_for_its_event(reader: Reader) -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run_until_leader()

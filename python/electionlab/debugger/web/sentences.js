@@ -247,7 +247,7 @@ const NARRATORS = { raft, bully };
 
 // The ids of notes that are left out, of those about a client's request, which are told every
 // time, and of those that give the reason for a change of leader.
-const MINOR_NOTE = /^(ignores_.*|hears_value_chosen)$/;
+const MINOR_NOTE = /^(ignores_.*|hears_value_chosen|counts_promises)$/;
 const REQUEST_NOTE = /^(accepts|answers|appends|refuses)_(value|change|(joint_)?configuration)/;
 const LEADS_NOTE = /^(leads_|becomes_|coordinates_|(holds|acquires)_lease|announces_at_once)/;
 const STEPS_DOWN_NOTE = /^(steps_down_|misses_renew|adopts_term)/;
