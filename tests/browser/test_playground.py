@@ -18,7 +18,17 @@ import electionlab as el
 from electionlab._util.untrusted import MAX_BYTES
 from electionlab.classroom.playgrounds import BUGS, COMMON_PROTOCOLS
 from tests.browser.pages import Watched
-from tests.browser.views import caption, command, download, expect_event, expect_role, expect_text
+from tests.browser.views import (
+    caption,
+    command,
+    download,
+    expect_caption,
+    expect_event,
+    expect_role,
+    expect_text,
+    skip,
+    skip_to,
+)
 
 LAPTOP = {"viewport": {"width": 1280, "height": 720}, "reduced_motion": "reduce"}
 PHONE = {"viewport": {"width": 390, "height": 844}, "reduced_motion": "reduce", "has_touch": True}
@@ -242,6 +252,16 @@ def test_choosing_a_bug_opens_the_run_of_the_museum_and_a_reload_keeps_it(
         page.click(".el-about-bug button")
         expect(page.locator(".el-simple [data-node]")).to_have_count(5)
         assert not watched.errors
+
+
+def test_a_forgotten_vote_is_told_right_before_the_rule_that_it_breaks(
+    browser: Any, playground: str
+) -> None:
+    with Watched(browser, **LAPTOP) as watched:
+        watched.page.goto(f"{playground}#bugs=vote_cleared_by_leader&example=1")
+        skip_to(watched.page, "Node 3 forgets")
+        skip(watched.page)
+        expect_caption(watched.page, "This must never happen")
 
 
 def actions(*listed: Any) -> str:
