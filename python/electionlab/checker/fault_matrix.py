@@ -464,14 +464,3 @@ def _check_cell(
     )
     verdict, note = _verdict_of(result)
     return Cell(name, condition.name, protocol, row.invariant, verdict, note, timing, result)
-
-
-__all__: Sequence[str] = [
-    "CONDITIONS",
-    "MAX_STATES",
-    "ROWS",
-    "Cell",
-    "Condition",
-    "Matrix",
-    "matrix",
-]

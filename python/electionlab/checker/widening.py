@@ -332,19 +332,3 @@ def _suggest_after_bound(result: CheckResult, words: Mapping[str, str]) -> list[
     if request["reduction"] == "none" and can_reduce(request):
         found.append(f"skip redundant states with {words['reduction']}")
     return [*found, sample, "give no bounds at all, so that the check chooses them"]
-
-
-__all__: Sequence[str] = [
-    "ARGUMENTS",
-    "MAX_WORK",
-    "Prices",
-    "can_reduce",
-    "faults_in_words",
-    "idle_bounds",
-    "not_tried",
-    "not_tried_in_words",
-    "prices_of",
-    "search_in_words",
-    "suggestions",
-    "widen",
-]

@@ -329,6 +329,3 @@ def _visible_state(state: CheckedState) -> Any:
 
 def _verdict(result: CheckResult | EventualResult) -> str:
     return f"{result.verdict}, {result.states} states"
-
-
-__all__: Sequence[str] = ["Beside", "Exhibit", "Shown", "exhibit"]

@@ -142,5 +142,3 @@ def _parse_mistake(text: str) -> Mistake:
 TEXTBOOK: dict[int, Mistake] = dict(
     enumerate(map(_parse_mistake, _MISTAKES.strip().split("\n\n")), 1)
 )
-
-__all__ = ["TEXTBOOK", "Mistake"]

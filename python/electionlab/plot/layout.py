@@ -139,6 +139,3 @@ def _arrange_axes(figure: Figure, width_in: float | None) -> None:
     figure.set_size_inches(width, height)
     for ax, x, bottom, across, up in places:
         ax.set_position((x / width, 1 - bottom / height, across / width, up / height))
-
-
-__all__ = ["BELOW", "TrueTypeFigure", "fit", "lower_legend"]

@@ -113,6 +113,3 @@ def soak_configurations(
             if (partial := partial_result()) is not None:
                 each(line, partial)
             raise
-
-
-__all__: Sequence[str] = ["CONFIGURATIONS", "Configuration", "soak_configurations"]

@@ -320,14 +320,3 @@ def final_repairs(
         if "command" in done:
             found += [actions.command(node, name) for name in again]
     return [actions.at(end_ms, action) for action in found]
-
-
-__all__: Sequence[str] = [
-    "HEALTHY_LINK",
-    "KINDS",
-    "LATE_MS",
-    "delays_messages",
-    "fault_schedule",
-    "final_repairs",
-    "restores",
-]

@@ -8,7 +8,7 @@ docs/validation/soak.md explains how each bound follows from the protocol's opti
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from electionlab._util.validation import real_number
@@ -193,6 +193,3 @@ def agreement_ms(protocol: Protocol | UserProtocol, faults_ms: float) -> float:
     defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
     options = defaults | protocol.options
     return GUARANTEES[protocol.name].within_ms(options, protocol.nodes, faults_ms)
-
-
-__all__: Sequence[str] = ["GUARANTEES", "Guarantee", "agreement_ms"]

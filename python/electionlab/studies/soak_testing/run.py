@@ -536,6 +536,3 @@ def soak(
     )
     with count_progress(progress, "fault") as on_progress:
         return _play_schedules(schedules, wanted, max_failures, threads, folder, on_progress)
-
-
-__all__: Sequence[str] = ["Failure", "Soak", "soak"]
