@@ -202,3 +202,35 @@ def test_a_follower_keeps_its_line_where_messages_are_left_out() -> None:
     cluster.run_for(5000)
     (lines,) = [c for c in cluster.trace.plot().collections if c.get_gid() == "role-follower"]
     assert np.min(lines.get_linewidth()) > 0
+
+
+def test_the_resends_around_a_write_stay_hidden() -> None:
+    cluster = el.Cluster(el.RaftLog(3), seed=1)
+    cluster.run_for(1000)
+    cluster.crash("leader")
+    cluster.run_for(500)
+    cluster.propose("x=1")
+    cluster.run_for(500)
+    ax = cluster.trace.plot()
+    (crosses,) = [c for c in ax.collections if c.get_gid() == "lost-receiver_down"]
+    lost_ms = [at for at, _ in np.asarray(crosses.get_offsets()) if at > 1250]
+    assert 1500 < min(lost_ms) <= max(lost_ms) < 1530
+
+
+def test_hidden_pre_votes_get_a_label_beside_their_senders() -> None:
+    cluster = el.Cluster(el.Raft(5, pre_vote=True), seed=1, initial_leader=5)
+    cluster.isolate([1, 2])
+    cluster.run_for(8000)
+    (label,) = [t for t in cluster.trace.plot().texts if t.get_gid() == "subject-left-out"]
+    assert re.findall(r"\d+", label.get_text()) == ["1", "2"]
+    assert label.get_position()[1] < 1
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*round_timeout_ms")
+def test_the_choosing_ballot_is_drawn_although_later_ones_have_begun() -> None:
+    network = el.Network(one_way_delay_ms=(20, 60), loss_probability=0.2)
+    cluster = el.Cluster(el.Paxos(5), seed=1, network=network)
+    cluster.run_for(8000)
+    last_accept = cluster.trace.messages().query("kind == 'Accept'").tail(1)
+    assert is_drawn(cluster.trace.plot(), last_accept).all()
