@@ -295,6 +295,32 @@ def test_clicks_on_next_wait_for_a_kernel_that_loads_a_late_action(browser: Any)
         assert not watched.errors
 
 
+def test_next_tells_the_end_of_the_last_recorded_election(browser: Any, tmp_path: Path) -> None:
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster.run_for(300)
+    cluster.isolate([1, 2])
+    cluster.run_for(3000)
+    cluster.heal()
+    cluster.run_for(500)
+    cluster.trace.to_html(tmp_path / "run.html")
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.page.goto((tmp_path / "run.html").as_uri())
+        read_on(watched.page, ".el-main", "heals")
+        read_on(watched.page, ".el-main", "Every live node follows node 1")
+
+
+def test_back_stays_near_the_present_if_next_could_not_return(browser: Any) -> None:
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster.run_for(20_000)
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.show(Session(cluster), view="simple")
+        for _ in range(3):
+            caption(watched.page)
+            watched.page.dispatch_event(".el-back", "click")
+        caption(watched.page)
+        expect(watched.page.locator(".el-clock")).to_have_text("19.2 s")
+
+
 def test_a_long_run_opens_at_its_current_time(browser: Any) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
     cluster.run(max_events=3000)

@@ -274,6 +274,8 @@ export class SimpleView {
             await this.loadAround(event, animation.last);
             if (action) this.t = animation.steps.momentOf(ms, event) - 0.001;
         }
+        await this.loadWhile(() =>
+            !animation.nextMark && animation.last < animation.marks.at(-1)?.[0] + CONTEXT);
         // One instant can take many batches, as when a node wakes up to a long queue.
         await this.loadWhile(() => animation.sentences[this.sentenceNow() + 1]?.at >= animation.to);
     }
@@ -355,7 +357,9 @@ export class SimpleView {
         if (way > 0 && this.isStuck) return undefined;
         const begun = this.seconds - starts(now) > 1.2;
         if (way < 0 && !begun && now === 0) {
-            if (animation.states[0].event) return this.loadEarlier();
+            // Without a later mark, Next could not return over the skipped events.
+            const [{ event }] = animation.states;
+            if (event && animation.marks.at(-1)?.[0] > event) return this.loadEarlier();
             if (this.chapter > 0) return this.loadChapter(this.chapter - 1);
         }
         const to = clip(way < 0 && begun ? now : now + way, 0, animation.sentences.length - 1);
