@@ -50,6 +50,12 @@ def _module_hashes(names: Iterable[str]) -> Iterator[tuple[str, str]]:
         yield name, known[1]
 
 
+@functools.cache
+def _hash_inherited_modules() -> None:
+    """Runs at a worker's first job of any kind, because the files may be edited after it."""
+    dict(_module_hashes(sys.modules.copy()))
+
+
 class CodeCheck:
     """Describes this process's build and the user's modules. It travels with each job."""
 
@@ -68,6 +74,7 @@ class CodeCheck:
                 f"electionlab, but this process has {self._build!r}. Install the same commit on "
                 "all machines, and restart the workers and this process"
             )
+        _hash_inherited_modules()
         self._compare_modules()
         try:
             return job(*args)

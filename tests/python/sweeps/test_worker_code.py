@@ -103,6 +103,13 @@ def test_a_sweep_without_user_code_ignores_edits_and_repeats_nothing(
     run_here.assert_not_called()
 
 
+def test_an_edit_is_noticed_if_the_worker_has_run_no_user_code_yet(write: Write) -> None:
+    with ProcessPoolExecutor(1, SPAWN, exec, (f"import {write(TRIAL).__name__}",)) as warm:
+        el.sweep(el.Raft(3), trials=2, executor=warm)
+        with pytest.raises(ValueError, match="executor: a worker"):
+            measure(write(TRIAL, 5).trial, warm)
+
+
 def test_a_module_may_be_edited_while_the_sweep_runs(write: Write, pool: Any) -> None:
     module = write(TRIAL)
 
