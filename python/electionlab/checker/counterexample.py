@@ -571,3 +571,16 @@ def take(
     else:
         cluster.command(node, step["command"], **step["fields"])
     return taken
+
+
+__all__: Sequence[str] = [
+    "NEVER_MS",
+    "STEP_MS",
+    "CheckedNode",
+    "CheckedState",
+    "ReplayedRun",
+    "Run",
+    "in_words",
+    "state_of",
+    "take",
+]
