@@ -18,6 +18,15 @@ NodeId successor(NodeId node, const Ring::Context& ctx) {
     return ctx.options.successor(node, ctx.members);
 }
 
+// Whether a message from this node to `target` would skip `node`.
+bool skips(NodeId target, NodeId node, const Ring::Context& ctx) {
+    NodeId next = successor(ctx.self, ctx);
+    while (next != target && next != node) {
+        next = successor(next, ctx);
+    }
+    return next != target;
+}
+
 // The highest node that has joined a list. It wins unless the initiator is higher and still alive.
 NodeId highest_joined(const IdList& visited) {
     return visited.size() < 2 ? no_node : *std::max_element(visited.begin() + 1, visited.end());
@@ -107,6 +116,14 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, E
             "[discards_announcement] discards the announcement because it has forwarded it before");
         return;
     }
+    // Rule 7. The list has missed this node, for example because it has only just restarted.
+    if (m.leader < ctx.self && !ctx.options.mutations.has(RingMutation::first_on_list_leads)) {
+        effects.note(
+            "[refuses_announcement] is higher than node {leader:node}, so it refuses the "
+            "announcement",
+            m.leader);
+        return;
+    }
     follow(s, ctx, m.leader, effects);
     if (drops_copy(s, m.leader, m.visited, effects)) {
         return;
@@ -158,6 +175,10 @@ void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effe
     }
     if (s.memory.outbox.empty()) {
         s.memory.target = successor(ctx.self, ctx);
+        effects.set_timer(Timer::ack, TimerSpec::fixed(ctx.options.ack_timeout));
+    } else if (leader == no_node && skips(s.memory.target, ids.front(), ctx)) {
+        // A list never passes its initiator untried, because a skipped node may have come back.
+        s.memory.target = ids.front();
         effects.set_timer(Timer::ack, TimerSpec::fixed(ctx.options.ack_timeout));
     }
     s.memory.outbox.push_back({leader, std::move(ids), s.memory.next_number++});

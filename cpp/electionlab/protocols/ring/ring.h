@@ -13,10 +13,12 @@
 //              twice, so nothing circulates forever. If a node receives a heartbeat from a node
 //              with a higher id than its leader's, it follows the sender. Two concurrent elections
 //              therefore end with one leader. A node drops copies of a message that it has sent and
-//              that is not yet acknowledged, because they would multiply at every hop.
-// Assumptions: Delays are bounded, and nodes fail only by crashing. A slow node may be skipped, and
-//              is then missing from the list. So is a node that restarts during an election, which
-//              may then follow a lower node.
+//              that is not yet acknowledged, because they would multiply at every hop. A list is
+//              always offered to its initiator, even if that node has just been skipped. A node
+//              refuses the announcement of a lower node, so the highest one leads in the end.
+// Assumptions: Delays are bounded, and nodes fail only by crashing. They may restart at any time. A
+//              node that is slow or has just restarted may be skipped, so a lower node may lead
+//              until the next election.
 // Cost:        For each initiator, every live node receives two messages and acknowledges both. The
 //              messages carry lists, so they contain Theta(n^2) ids in total.
 // Weaknesses:  No epoch, hence no fencing token; each part of a partition elects its own leader.
@@ -147,8 +149,8 @@ struct Ring {
     struct Memory {
         NodeId leader = no_node;
         bool electing = false;  ///< whether the node takes part in an unfinished election
-        /// The node to which the unacknowledged messages were last sent. This is the nearest
-        /// successor that has not been skipped.
+        /// The node to which a message was last sent. This is the nearest successor that has not
+        /// been skipped, or a skipped node whose own list shows that it is back.
         NodeId target = no_node;
         /// The sequence number of the next message. Numbers restart at 1 after a crash, so an old
         /// Ack may match a new message. If the new message is lost, the node then does not resend

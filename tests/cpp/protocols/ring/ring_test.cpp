@@ -194,6 +194,51 @@ TEST_CASE("ring: a node skips a dead successor, and tries it again with the next
     CHECK(node.sent<Ring::Election>()[0].second.visited == IdList{4, 5, 1, 2});
 }
 
+TEST_CASE("ring: a list never passes its initiator untried", "[ring]") {
+    RingNode node(2, 6);
+    node.initial_leader = 6;
+    node.start();
+    node.expire(Ring::Timer::leader);
+    node.expire(Ring::Timer::ack);
+    node.expire(Ring::Timer::ack);  // nodes 3 and 4 are skipped, and node 5 has not answered yet
+    const auto receiver_of_list = [&](const IdList& visited) {
+        node.receive(1, Ring::Election{visited, 1});
+        return node.sent<Ring::Election>().at(0).first;
+    };
+    CHECK(receiver_of_list({1}) == 5);
+    node.receive(1, Ring::Coordinator{6, IdList{4, 1}, 2});
+    CHECK(node.sent<Ring::Coordinator>().at(0).first == 5);
+    CHECK(receiver_of_list({4, 1}) == 4);
+    CHECK(node.sets(Ring::Timer::ack));  // node 4 gets a whole timeout to answer
+}
+
+TEST_CASE("ring: a node neither follows nor forwards the announcement of a lower node", "[ring]") {
+    RingNode node(3, 4);
+    node.start();
+    node.receive(2, Ring::Coordinator{2, IdList{1, 2}, 1});
+    CHECK(node.sent<Ring::Ack>().size() == 1);
+    CHECK(node.sent<Ring::Coordinator>().empty());
+    CHECK(node.view().role == Role::candidate);
+    CHECK_FALSE(node.cancels(Ring::Timer::round));
+    node.receive(2, Ring::Coordinator{3, IdList{1, 2}, 2});
+    CHECK(node.view().leads());
+}
+
+TEST_CASE("ring: the highest node leads in the end, whenever it restarts", "[ring][liveness]") {
+    for (std::int64_t seed = 0; seed < seeds(1000); ++seed) {
+        const auto n = static_cast<NodeId>(3 + seed % 4);
+        Story s("ring", n, Dict{}, Dict{{"seed", seed}, {"initial_leader", n}}, false);
+        const RandomStream stream{mix64(static_cast<std::uint64_t>(seed))};
+        s.until(100);
+        s.crash(n);
+        s.for_ms(150 + 250 * open_unit(stream.word(0)));
+        s.restart(n);
+        s.for_ms(2000);
+        CAPTURE(seed, n);
+        REQUIRE(s.all_follow(n));
+    }
+}
+
 TEST_CASE(
     "ring: outside an election, heartbeats count if they come from the leader or a higher node",
     "[ring]") {
