@@ -47,6 +47,14 @@ std::vector<std::string> DetectorOptions::warnings() const {
                : std::vector<std::string>();
 }
 
+Duration DetectorOptions::learning_time() const {
+    if (detector == DetectorKind::phi) {
+        return capped_product(heartbeat_interval, phi_window);
+    }
+    return detector == DetectorKind::nfd_e ? capped_product(heartbeat_interval, arrival_window)
+                                           : Duration{};
+}
+
 Duration PeerWatch::begin(const DetectorOptions& options, Instant now) {
     *this = {};
     const Duration eta = options.heartbeat_interval;

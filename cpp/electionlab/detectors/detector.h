@@ -85,6 +85,8 @@ struct DetectorOptions {
     void validate() const;
     void derive(const Value& given);
     [[nodiscard]] std::vector<std::string> warnings() const;
+    /// Returns the time in which the detector fills its window, or 0 if it has none.
+    [[nodiscard]] Duration learning_time() const;
 
     [[nodiscard]] PhiAccrual::Options phi() const {
         return {phi_threshold, phi_window, phi_min_deviation, phi_acceptable_pause,

@@ -13,10 +13,12 @@ EL_SMALL Value Facts::to_value() const {
         periods_ms.emplace_back(period.to_ms());
     }
     return Value::Dict{{"usual_leader", enum_name(usual_leader)},
+                       {"needs_election", needs_election},
                        {"heartbeat_interval_ms", time(heartbeat_interval)},
                        {"streams_heartbeats", streams_heartbeats},
                        {"time_scale_ms", time(time_scale)},
                        {"election_time_ms", time(election_time)},
+                       {"learning_time_ms", time(learning_time)},
                        {"detection_timer", name(detection_timer)},
                        {"resign_command", name(resign_command)},
                        {"success", enum_name(success)},

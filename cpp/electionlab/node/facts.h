@@ -85,6 +85,9 @@ struct Deadlines {
 /// Every field has a safe default, so a protocol declares only what it knows.
 struct Facts {
     UsualLeader usual_leader = UsualLeader::unknown;
+    /// Whether an election leaves lasting traces in the timers, which a start with an initial
+    /// leader lacks. Experiments then begin with an election, although the nodes are alike.
+    bool needs_election = false;
     /// The time between a leader's signs of life, such as heartbeats or renewals. 0 is unknown.
     Duration heartbeat_interval{};
     /// Whether heartbeats are sent without waiting for an answer to the last one. Over TCP, the
@@ -95,6 +98,8 @@ struct Facts {
     Duration time_scale{};
     /// The longest time for which one attempt to elect a leader then waits for further timers.
     Duration election_time{};
+    /// How long a failure detector must hear heartbeats until it has forgotten its first guess.
+    Duration learning_time{};
     /// The timer by which a node notices a lost leader. It is empty if a service does that.
     std::string detection_timer{};
     /// The command by which a leader leaves in good order, if there is one.

@@ -385,7 +385,6 @@ def zookeeper() -> Story:
 def lease() -> Story:
     """The story of a paused leader whose lease expires, and whose late write is fenced off."""
     # Writes and requests for the lease are rare, so that a student can follow each of them.
-    # Each answer still arrives within a TTL, or the followers would forget who leads.
     storage = Resource(work_ms=5, work_interval_ms=70)
     protocol = catalog.Lease(3, retry_interval_ms=(100, 130))
     cluster = Cluster(protocol, seed=18, initial_leader=1, resource=storage)

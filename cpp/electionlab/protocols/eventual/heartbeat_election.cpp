@@ -160,6 +160,7 @@ EL_SMALL Facts HeartbeatElection::facts(const Options& options, NodeId) {
             .heartbeat_interval = options.heartbeat_interval,
             .streams_heartbeats = true,
             .time_scale = PeerWatch().begin(options, Instant{}),
+            .learning_time = options.learning_time(),
             .detection_timer = "suspect",
             .deadlines = {.heartbeat = has_deadline ? options.timeout : Duration{}}};
 }

@@ -261,6 +261,8 @@ EL_SMALL Facts Raft<MaxNodes>::facts(const Options& options, NodeId nodes) {
     }
     return {
         .usual_leader = are_alike ? UsualLeader::any : UsualLeader::unknown,
+        // If nodes keep their timeouts, the leader is usually the one that drew the shortest.
+        .needs_election = options.timeout_policy == TimeoutPolicy::drawn_once,
         .heartbeat_interval = options.heartbeat_interval,
         .streams_heartbeats = extensions.streams_heartbeats,
         .time_scale = longest,

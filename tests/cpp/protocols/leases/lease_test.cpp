@@ -231,6 +231,22 @@ TEST_CASE("lease: duplicated and late answers neither shorten nor extend a lease
     CHECK_FALSE(member.leads());
 }
 
+TEST_CASE("lease: rare requests make a member remember the holder for longer, but not lead longer",
+          "[lease][safety]") {
+    LeaseOptions options = exact_clocks();
+    options.retry_interval = {ms(300), ms(600)};
+    Member member(options);
+    member.answered(20, 10, 2, 1);
+    CHECK(member.expires_in_ns() == ms(10 + 2 * 600 - 20).ns);
+    member.answered(420, 410, 1, 2);
+    CHECK(member.leads());
+    CHECK(member.expires_in_ns() == ms(410 + 150 - 420).ns);
+
+    Member frequent(exact_clocks());
+    frequent.answered(20, 10, 2, 1);
+    CHECK(frequent.expires_in_ns() == ms(10 + 150 - 20).ns);
+}
+
 TEST_CASE("lease: a holder that does not renew stops by itself", "[lease][safety]") {
     Member member;
     member.answered(20, 10, 1, 1);
