@@ -169,7 +169,7 @@ def detector_curve(
     options: Mapping[str, Any] | None = None,
     trials: int = 200,
     observe_ms: float = 30_000.0,
-    warm_up_ms: float = 5_000.0,
+    warm_up_ms: float | None = None,
     horizon_ms: float = 10_000.0,
     seed: int = 1,
     threads: int = 0,
@@ -193,7 +193,8 @@ def detector_curve(
         options: More options of ``HeartbeatElection``, such as ``{"phi_window": 1000}``.
         trials: Number of trials per detector and parameter value.
         observe_ms: How long mistakes are counted in each trial.
-        warm_up_ms: The time before counting begins.
+        warm_up_ms: The time before counting begins. By default it is at least 5 s, and long enough
+            to fill the detector's window.
         horizon_ms: How long a trial continues after the crash.
         seed: The random seed. The result does not depend on the number of threads.
         threads: The number of threads; 0 uses all cores.

@@ -151,7 +151,12 @@ def test_common_random_numbers_give_every_point_the_same_seed() -> None:
         ({"protocol": ["raft", "bully"]}, "protocol"),
         ({"protocol": [el.Raft(nodes=3), el.Bully(nodes=3)]}, "protocol"),
         (
-            {"actions": [[], [el.actions.at_random(el.actions.crash(5), every_ms=500)]]},
+            {
+                "actions": [
+                    [],
+                    [el.actions.at_random(el.actions.crash(5), every_ms=500, repair_after_ms=100)],
+                ]
+            },
             "config",
         ),
     ],

@@ -242,6 +242,16 @@ def test_a_choice_that_rests_on_the_tail_of_samples_says_so_first() -> None:
             assert ("beyond the longest sample" in text) == says
 
 
+def test_a_choice_from_percentiles_names_their_tail_first() -> None:
+    times = el.delays.percentiles({50: 10, 99: 30})
+    pauses = el.actions.at_random(el.actions.pause("leader"), every_ms=3.6e6, repair_after_ms=times)
+    for settings in {"network": el.Network(round_trip_ms=times)}, {"actions": pauses}, {}:
+        result = tradeoff(el.Raft(3), ranges(2000), **settings, **CHEAP)
+        first_sentence = " ".join(str(result).split()).split(". ")[0]
+        for text in first_sentence, result.plot().get_title("left").replace("\n", " "):
+            assert ("assumed tail" in text) == bool(settings)
+
+
 def test_the_best_range_survives_the_pings_that_it_was_chosen_for() -> None:
     # A ping every 50 ms for 33 minutes. The link stalls 20 times, and then delivers in order.
     pings = np.random.default_rng(1).uniform(14, 18, 40_000)
