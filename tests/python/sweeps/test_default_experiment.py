@@ -129,6 +129,12 @@ def test_a_result_names_its_experiment(tmp_path: Path) -> None:
     assert (swept.experiment, swept[1].experiment) == ("leader_crash(...)", "leader_crash(at=0.5)")
 
 
+def test_a_result_shows_that_actions_ran_beside_its_experiment() -> None:
+    second_crash = el.actions.at(1000, el.actions.crash("leader"))
+    assert "actions" in repr(el.sweep(el.Raft(5), actions=[second_crash], trials=5))
+    assert "actions" not in repr(el.sweep(el.Raft(5), trials=5))
+
+
 @pytest.mark.parametrize("name", EVERY_PROTOCOL)
 def test_the_default_initial_leader_would_have_stayed_the_leader(name: str) -> None:
     protocol = EVERY_PROTOCOL[name]

@@ -533,3 +533,13 @@ def test_curves_are_named_at_their_ends_and_the_title_names_only_a_clear_winner(
         one, two = (name.get_window_extent() for name in marked(ax, "curve-name"))
         assert not one.overlaps(two)
         assert ax.get_legend() is None
+
+
+def test_a_percentage_is_not_labelled_as_milliseconds() -> None:
+    result = el.sweep(
+        lambda low, percent: el.Raft(5, election_timeout_ms=(low, low * (1 + percent / 100))),
+        {"low": [100, 200], "percent": [50, 100]},  # At the first point, 1 % is 1 ms.
+        trials=30,
+    )
+    ax = result.plot_heatmap("low", "percent")
+    assert (ax.get_xlabel(), ax.get_ylabel()) == ("election timeout: low (ms)", "percent")
