@@ -26,6 +26,7 @@ from tests.browser.views import (
     skip,
     skip_to,
 )
+from tests.python.plot.test_actions_without_a_node import run_without_targets
 from tests.waiting import wait_until
 
 #: Each screen's name, width and height, and whether it is dark and enlarged.
@@ -278,6 +279,37 @@ def test_next_passes_a_long_queue_and_reaches_scheduled_actions(
         watched.page.goto((tmp_path / "run.html").as_uri())
         told = read_on(watched.page, ".el-main", "Node 3 restarts")
         assert re.findall("pauses|wakes|crashes", told) == ["pauses", "wakes", "crashes"]
+        assert not watched.errors
+
+
+@pytest.mark.parametrize("kind", [el.RaftLog, el.Ring, el.Lease])
+def test_the_page_and_the_widget_show_actions_that_find_no_node(
+    browser: Any, kind: Any, tmp_path: Path
+) -> None:
+    cluster = run_without_targets(kind(3))
+    cluster.trace.to_html(tmp_path / "run.html")
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.page.goto((tmp_path / "run.html").as_uri())
+        expect_text(watched.page, "body", re.compile("computers need|cannot be shown"))
+        assert "cannot be shown" not in watched.page.inner_text("body")
+        read_on(watched.page, ".el-main", "heals")
+        assert not watched.errors
+    for view in ("simple", "full"):
+        with Watched(browser, reduced_motion="reduce") as watched:
+            watched.show(Session(cluster), view=view)
+            assert not watched.errors
+
+
+def test_next_reaches_a_crash_that_is_followed_by_one_without_effect(
+    browser: Any, tmp_path: Path
+) -> None:
+    crashes = [el.actions.at(ms, el.actions.crash("leader")) for ms in (3000, 3100)]
+    cluster = el.Cluster(el.Raft(5), seed=1, actions=crashes)
+    cluster.run_for(4000)
+    cluster.trace.to_html(tmp_path / "run.html")
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.page.goto((tmp_path / "run.html").as_uri())
+        read_on(watched.page, ".el-main", "Node 2 crashes")
         assert not watched.errors
 
 

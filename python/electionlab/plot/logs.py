@@ -18,6 +18,7 @@ from matplotlib.transforms import Affine2D, ScaledTranslation, Transform
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab.cluster.cluster import Cluster
+from electionlab.cluster.no_effect import not_started
 from electionlab.cluster.outcomes import LogEntry, Node
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import Lanes
@@ -85,7 +86,7 @@ def plot_logs(
     ax.set(xlim=(-3, available - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
     ax.set_axis_off()
     _write_indexes(ax, Affine2D().translate(0, pitch / 2) + ax.transData, columns)
-    notes = _memberships(nodes)
+    notes, unstarted = _memberships(nodes), not_started(cluster)
     for row, (node, log, note) in enumerate(zip(nodes, logs, notes, strict=True)):
         place = Affine2D().translate(0, -pitch * row) + ax.transData
         _draw_row(ax, place, log, columns, _LARGE_CELL, f"log-{node.node}", term)
@@ -94,6 +95,7 @@ def plot_logs(
         style.write(ax, end + 5, 0, counts, transform=place, va="center", color=_NOTE_COLOUR)
         role = f"{node.role} in {word} {cluster._epoch_text(node.epoch)}"
         role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
+        role = "" if node.node in unstarted else role
         left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
         style.write(
             ax,
@@ -102,7 +104,7 @@ def plot_logs(
             f"node {node.node}" + (f", {role}" if role else ""),
             fontsize=9,
             weight="bold" if node.role == "leader" else "normal",
-            color=style.NO if node.role == "down" else style.BLACK,
+            color=style.NO if role == "down" else style.BLACK,
             **left,
         )
         style.write(ax, -9, -7, note, color=_NOTE_COLOUR, **left)

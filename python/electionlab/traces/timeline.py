@@ -273,8 +273,10 @@ def cut_changes(trace: Trace) -> list[CutChange]:
     ids = {label: node for node, label in enumerate(trace.labels, 1)}
     # Links can be cut from the start, by actions in the cluster's configuration. Read those actions
     # from the configuration, because they happen before the first event and so have no trace rows.
-    for action in trace.recipe["config"].get("actions", []):
-        if action.get("action") in cutting:
+    # With an initial leader they do have rows, in which labels replace words such as "leader".
+    config = trace.recipe["config"]
+    for action in config.get("actions", []):
+        if action.get("action") in cutting and config.get("initial_leader") is None:
             cut = _links_cut_by(action, cut, ids)
     changes, c = [CutChange(0, 0.0, cut)], trace._columns
     for row in _rows_of_kinds(trace, "action").tolist():

@@ -93,3 +93,15 @@ def test_a_cell_shows_a_text_value_even_if_it_looks_like_a_configuration() -> No
     ax = cluster.plot_logs(ax=axes())
     assert "'{balance=$100}'" in [text.get_text() for text in ax.texts]
     assert isinstance(cells(ax)["log-1-2"].get_boxstyle(), BoxStyle.Square)
+
+
+def test_a_node_that_has_not_started_is_not_marked_as_down() -> None:
+    def names(cluster: el.Cluster) -> list[str]:
+        texts = [text.get_text() for text in cluster.plot_logs(ax=axes()).texts]
+        return [text for text in texts if text.startswith("node ")]
+
+    cluster = el.Cluster(el.RaftLog(2, logs=[[1], [1, 2]]), seed=1)
+    assert names(cluster) == ["node 1", "node 2"]
+    cluster.run_for(1)
+    cluster.crash(2)
+    assert names(cluster) == ["node 1", "node 2, down"]

@@ -162,7 +162,7 @@ export class RunAnimation {
         this.states.forEach((state, i) => {
             const row = actions.get(state.event), before = this.states[i - 1];
             if (row) {
-                from = row.action === "crash" && before?.nodes[row.node].role === "leader" &&
+                from = row.action === "crash" && before?.nodes[row.node]?.role === "leader" &&
                     this.settled(before) ? state.now : null;
             } else if (from !== null && this.settled(state)) {
                 found.push({ from, to: state.now, event: state.event });

@@ -505,7 +505,7 @@ export function sentencesOf(animation) {
         if (after.event === animation.lastStep && after !== end) {
             say(after.now, AFTER_LAST_STEP, { pauses: true });
         }
-        if (action?.action === "crash" && before.nodes[action.node].role === "leader") {
+        if (action?.action === "crash" && before.nodes[action.node]?.role === "leader") {
             later((state) => whyWaiting(run, action.node, state));
         }
         if (action) invited = 0;
