@@ -61,10 +61,11 @@ class CodeCheck:
 
     def __init__(self, *, has_user_code: bool) -> None:
         self._build = source_hash()
-        self._modules: dict[str, str] = {}
-        if has_user_code:
-            _imported.clear()  # IPython reloads a module without replacing its spec.
-            self._modules = dict(_module_hashes(sys.modules.copy()))
+        if "IPython.extensions.autoreload" in sys.modules:
+            _imported.clear()  # It reloads a module without replacing its spec.
+        # Like a worker, hash the files at a sweep of any kind, because they may be edited after it.
+        modules = dict(_module_hashes(sys.modules.copy()))
+        self._modules = modules if has_user_code else {}
 
     def run(self, job: Callable[..., Any], *args: Any) -> Any:
         """Returns ``job(*args)`` in a worker, or raises a ValueError if its code differs."""

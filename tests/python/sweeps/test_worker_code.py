@@ -121,6 +121,41 @@ def test_a_module_may_be_edited_while_the_sweep_runs(write: Write, pool: Any) ->
     assert set(result.column("x")) == {3}
 
 
+@pytest.mark.parametrize("first_runs_user_code", [True, False])
+def test_a_file_may_be_saved_between_two_sweeps(write: Write, first_runs_user_code: bool) -> None:
+    module = write(TRIAL)
+    with ProcessPoolExecutor(1, SPAWN, exec, (f"import {module.__name__}",)) as workers:
+        first = el.experiments.custom(module.trial) if first_runs_user_code else None
+        el.sweep(el.Raft(3), experiment=first, trials=2, executor=workers)
+        Path(module.__file__).write_text(TRIAL.replace("N", "5"), encoding="utf-8")
+        assert set(measure(module.trial, workers)["x"]) == {3}
+    # New workers import the saved file, which this process has not loaded.
+    with ProcessPoolExecutor(1, SPAWN) as new, pytest.raises(ValueError, match="another version"):
+        measure(module.trial, new)
+
+
+def test_a_stale_worker_is_refused_after_ipythons_autoreload(write: Write, pool: Any) -> None:
+    module = write(TRIAL)
+    measure(module.trial, pool)
+    Path(module.__file__).write_text(TRIAL.replace("N", "5"), encoding="utf-8")
+    module.n = 5  # The extension updates a module in place.
+    loaded = mock.patch.dict(sys.modules, {"IPython.extensions.autoreload": mock.Mock()})
+    with loaded, pytest.raises(ValueError, match="another version"):
+        measure(module.trial, pool)
+
+
+def test_the_last_saved_trial_is_repeated_beside_a_new_one(
+    write: Write, pool: Any, tmp_path: Path
+) -> None:
+    saved = {"save": tmp_path / "journal"}
+    measure(write(TRIAL, 3).trial, None, first_trial=2, trials=2, **saved)
+    trial = write(TRIAL, 5).trial
+    with pytest.warns(el.types.UsageWarning, match="anyway"):
+        measure(trial, None, trials=2, resume=True, **saved)
+    with pytest.warns(el.types.UsageWarning, match="trial 3 differs"):
+        measure(trial, pool, trials=8, resume="anyway", **saved)
+
+
 def test_lazy_and_broken_modules_do_not_stop_a_sweep(write: Write, pool: Any) -> None:
     module = write("")
     Path(module.__file__).write_text("n = (", encoding="utf-8")
