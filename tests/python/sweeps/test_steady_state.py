@@ -135,8 +135,8 @@ def test_long_random_faults_ask_for_the_warm_up_that_they_need(fault: Any, lasti
         el.sweep(el.Raft(3), actions=faults, trials=1)
     warm = leader_crash(warm_up_ms=5000)
     result = el.sweep(el.Raft(3), actions=faults, experiment=warm, trials=4000)
-    # The only quorum lacks a follower that was lost in the last 3 s, or during the detection.
-    assert np.mean(result["agreed_ms"] > 2000) == pytest.approx(3.2 / 60, rel=0.25)
+    # A failover takes over 2 s if a follower was lost in the last 3 s.
+    assert np.mean(result["agreed_ms"] > 2000) == pytest.approx(3 / 60, rel=0.25)
 
 
 @pytest.mark.parametrize(
