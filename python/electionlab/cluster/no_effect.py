@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from electionlab._core import Cluster, Event
     from electionlab._util.labels import Label
 
-_SYMBOLIC_TARGETS = ("leader", "follower", "random", "trigger")
+SYMBOLIC_TARGETS = ("leader", "follower", "random", "trigger")
 _LINK_FAULTS = ("partition", "cut", "set_link")
 
 
@@ -32,7 +32,7 @@ def why_no_effect(cluster: Any, action: Mapping[str, Any], event: Event) -> str:
         )
     if kind in ("isolate", *_core.actions_with("changes_cuts")):
         return _why_no_link_changed(action)
-    if target in _SYMBOLIC_TARGETS and event.node is None:
+    if target in SYMBOLIC_TARGETS and event.node is None:
         if target == "leader" and cluster.protocol.facts["success"] == "value":
             return "this protocol chooses a value, and has no leader; name a node"
         if target == "leader":
@@ -153,7 +153,7 @@ def _left_out_of_groups(cluster: Any, groups: list[Any], *, now: bool) -> Iterat
     if now and "leader" in named:
         unnamed.discard(cluster.leader)
         named.remove("leader")
-    if len(unnamed) > sum(node in _SYMBOLIC_TARGETS for node in named):
+    if len(unnamed) > sum(node in SYMBOLIC_TARGETS for node in named):
         yield (
             f"partition: the nodes {sorted(unnamed)} are in no group, so they keep their links "
             "to all sides. Put them into a group, or use cut(one, other, both_ways=True) for a "
@@ -171,7 +171,7 @@ def _left_out_of_groups(cluster: Any, groups: list[Any], *, now: bool) -> Iterat
 
 def _has_cut_inside_group(cluster: Cluster, groups: list[Any]) -> bool:
     """Whether the first node of some group is cut off from another node of that group."""
-    sides = [[node for node in group if node not in _SYMBOLIC_TARGETS] for group in groups]
+    sides = [[node for node in group if node not in SYMBOLIC_TARGETS] for group in groups]
     if any("leader" in group for group in groups):
         # The partition has removed the leader from the group that names it by its label.
         sides = [[node for node in side if node != cluster.leader] for side in sides]

@@ -76,9 +76,20 @@ def test_with_timeouts_drawn_once_the_lost_leader_had_the_shortest() -> None:
     assert result["detection_ms"].mean() == pytest.approx(150 + 150 * 2 / 6 - 25 + 1, abs=4)
 
 
-@pytest.mark.parametrize(
-    "protocol", [el.Raft(3, timeout_policy="drawn_once"), el.Lease(3, retry_interval_ms=60)]
-)
+ELECT_FIRST = [el.Raft(5, timeout_policy="drawn_once"), el.Lease(5, retry_interval_ms=60)]
+
+
+@pytest.mark.parametrize("role", ["follower", "leader"])
+@pytest.mark.parametrize("protocol", ELECT_FIRST)
+def test_an_action_that_names_a_role_waits_for_the_first_election(protocol: Any, role: str) -> None:
+    result = el.sweep(protocol, actions=[crash(role)], trials=3)
+    for trial in range(3):
+        cluster = result.cluster(0, trial)
+        assert [node.role for node in cluster.nodes.values()].count("down") == 2
+        assert len(cluster.failovers) == (2 if role == "leader" else 1)
+
+
+@pytest.mark.parametrize("protocol", ELECT_FIRST)
 def test_a_protocol_that_must_elect_first_can_still_be_watched(protocol: Any) -> None:
     assert (el.sweep(protocol, experiment=watch(), trials=3)["detection_ms"] > 0).all()
 
