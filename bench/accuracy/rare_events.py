@@ -308,6 +308,8 @@ def judge(estimator: str, case: Case, **options: Any) -> Verdict:
     """Runs an estimator with these further arguments, and compares its answer with the truth."""
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
+        # The counted trials have no warm-up either.
+        warnings.filterwarnings("ignore", "actions: the random faults begin with each trial")
         try:
             found = getattr(el.sweeps, estimator)(**case.arguments, **options)
         except ValueError as error:
