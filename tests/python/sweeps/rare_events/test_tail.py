@@ -66,7 +66,7 @@ def test_each_protocol_that_fails_over_agrees_with_plain_trials(name: str) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:.*to lose")
+@pytest.mark.filterwarnings("ignore:.*to lose", "ignore:.*random faults begin with each trial")
 @pytest.mark.parametrize(
     ("options", "setting"),
     [
