@@ -85,7 +85,7 @@ struct Deadlines {
 /// Every field has a safe default, so a protocol declares only what it knows.
 struct Facts {
     UsualLeader usual_leader = UsualLeader::unknown;
-    /// Whether an election leaves lasting traces in the timers, which a start with an initial
+    /// Whether an election has a lasting effect on the timers, which a start with an initial
     /// leader lacks. Experiments then begin with an election, although the nodes are alike.
     bool needs_election = false;
     /// The time between a leader's signs of life, such as heartbeats or renewals. 0 is unknown.

@@ -21,10 +21,12 @@ NodeId successor(NodeId node, const Ring::Context& ctx) {
 // Whether a message from this node to `target` would skip `node`.
 bool skips(NodeId target, NodeId node, const Ring::Context& ctx) {
     NodeId next = successor(ctx.self, ctx);
-    while (next != target && next != node) {
-        next = successor(next, ctx);
+    for (; next != target && next != ctx.self; next = successor(next, ctx)) {
+        if (next == node) {
+            return true;
+        }
     }
-    return next != target;
+    return false;
 }
 
 // The highest node that has joined a list. It wins unless the initiator is higher and still alive.
