@@ -144,6 +144,8 @@ def test_long_random_faults_ask_for_the_warm_up_that_they_need(fault: Any, lasti
     faults = [at_random(fault, every_ms=60_000, keep_up=2, **lasting)]
     with pytest.warns(el.types.UsageWarning, match=r"warm_up_ms=5000\b"):
         el.sweep(el.Raft(3), actions=faults, trials=1)
+    with pytest.warns(el.types.UsageWarning, match=r"pause\(warm_up_ms=5000\)"):
+        el.sweep(el.Raft(3), actions=faults, experiment=el.experiments.pause(), trials=1)
     warm = leader_crash(warm_up_ms=5000)
     result = el.sweep(el.Raft(3), actions=faults, experiment=warm, trials=4000)
     # A failover takes over 2 s if a follower was lost in the last 3 s.
