@@ -21,6 +21,7 @@ import electionlab as el
 from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.shrinking import Trials, by_hand, watch_for
 from tests.python.cli.helpers import PNG, call, document, in_a_folder, refused
+from tests.support import ROOT
 from tests.waiting import DEADLINE_S, interrupted, read_until
 
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own
@@ -551,6 +552,35 @@ def test_the_fault_matrix_reports_each_verdict() -> None:
         assert (cell.run is not None) == (cell.verdict == "violated")
         if cell.run is not None:  # the simulator confirms it
             assert cell.invariant in {v["invariant"] for v in cell.run.cluster().violations}
+
+
+@pytest.mark.slow
+def test_the_page_of_the_fault_matrix_shows_what_the_command_prints() -> None:
+    page = (ROOT / "docs/protocols/matrix.md").read_text(encoding="utf-8")
+    shown = page.split("```text\n")[1].split("```")[0]
+    assert call("study", "matrix").stdout == shown
+
+
+@pytest.mark.slow
+def test_only_a_pause_or_wrong_clock_rates_break_a_lease() -> None:
+    for cell in el.checker.matrix(["lease"]):
+        assert cell.verdict == ("violated" if cell.condition in ("pause", "clock") else "holds")
+        assert "clock" not in cell.result.bounds_hit
+
+
+def test_unequal_clocks_give_raft_two_leaders_in_the_matrix_and_in_the_simulator() -> None:
+    [cell] = el.checker.matrix(["raft_at_a_time"], ["clock"])
+    assert cell.verdict == "violated"
+    machines = {1: el.Machine(clock_drift_ppm=-500_000), 2: el.Machine(clock_drift_ppm=500_000)}
+    network = el.Network(one_way_delay_ms=(5, 20))
+    overlap_ms = 0
+    for seed in range(100):
+        cluster = el.Cluster(
+            cell.protocol, seed=seed, network=network, machines=machines, initial_leader=1
+        )
+        cluster.run(until=2000)
+        overlap_ms += cluster.metrics["split_brain_ms"]
+    assert overlap_ms > 0
 
 
 def test_a_cell_that_was_not_explored_says_so() -> None:

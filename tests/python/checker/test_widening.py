@@ -11,7 +11,7 @@ import electionlab as el
 from electionlab.checker import Bounds, Budget, CheckResult, Timing, widening
 from electionlab.protocols.catalog import PROTOCOLS
 from tests.python.checker.protocols import MiniRaft, Stamps
-from tests.python.cli.helpers import document
+from tests.python.cli.helpers import call, document
 
 
 @pytest.fixture
@@ -143,3 +143,52 @@ def test_the_command_widens_like_the_function() -> None:
     assert not document("check", "raft", "--depth", "2")["widened"]
     without = document("check", "raft", "--crashes", "0")
     assert {search["faults"]["crashes"] for search in without["searches"]} == {0}
+
+
+@pytest.mark.parametrize("order", [[1, 3, 2, 4], [1, 4, 2, 3]])
+def test_the_chosen_bound_on_copies_does_not_refute_a_ring_on_fifo_links(order: list[int]) -> None:
+    ring = el.Peterson(4, order=order, variant="dolev_klawe_rodeh")
+    assert el.check(ring, network="fifo", faults=Budget(), bounds=Bounds(copies=1)).violated
+    assert el.check(ring, network="fifo", faults=Budget()).proved
+
+
+@pytest.mark.slow
+def test_a_violation_on_fifo_links_stays_if_the_search_with_all_copies_is_too_large() -> None:
+    model: dict[str, Any] = {"network": "fifo", "faults": Budget(pauses=1), "initial_leader": 1}
+    result = el.check(el.ZkRecipe(2), "one_leader_at_a_time", **model)
+    assert result.counterexamples[0].cluster().acting_leaders == [1, 2]
+    assert result.bounds_hit == ["copies"]
+
+
+@pytest.mark.parametrize(
+    ("tick_ms", "delay_ms", "is_rounded"),
+    [
+        (10, 5, True),
+        (10, (5, 10), True),
+        (10, (10, 15), True),
+        (10, (0, 20), False),
+        (5, 5, False),
+        (3.3, 9.9, False),
+        (None, 10, False),
+        (10, None, False),
+    ],
+)
+def test_a_violation_says_if_delays_were_rounded(
+    tick_ms: Any, delay_ms: Any, is_rounded: bool
+) -> None:
+    timing = Timing(tick_ms=tick_ms, one_way_delay_ms=delay_ms)
+    result = el.check(
+        el.Bully(2), "one_leader_at_a_time", timing=timing, faults=Budget(partitions=1)
+    )
+    assert result.violated
+    assert ("tick_ms" in str(result)) == is_rounded
+
+
+def test_the_command_names_its_own_option_for_rounded_delays() -> None:
+    line = "check lease -n 2 -i one_leader_at_a_time --delay 5:10 --partitions 1"
+    assert "--tick" in call(*line.split(), code=1).stdout
+
+
+def test_the_timed_example_of_the_help_finds_two_leaders() -> None:
+    line = "check bully --delay 10 --crashes 1 -i one_leader_at_a_time"
+    assert document(*line.split(), code=1)["depth"] == 41
