@@ -99,6 +99,12 @@ def test_members_that_rarely_ask_for_a_lease_follow_within_the_documented_bound(
     assert result["agreed_ms"].max() <= 150 + 600 + 3 * 10
 
 
+def test_members_that_rarely_ask_for_a_lease_have_spread_out_before_the_crash() -> None:
+    # The values come from 2,000 plain clusters that had run for 10 to 20 s.
+    result = el.sweep(el.Lease(5, retry_interval_ms=(1000, 2000)), trials=2000)
+    assert np.percentile(result["agreed_ms"], [50, 99]) == pytest.approx([1440, 2056], rel=0.05)
+
+
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_a_standby_of_a_timeout_policy_is_not_made_the_leader(nodes: int) -> None:
     class Standby(el.TimeoutPolicy):
@@ -165,3 +171,18 @@ def test_long_random_faults_ask_for_the_warm_up_that_they_need(fault: Any, lasti
 )
 def test_other_random_actions_need_no_warm_up(action: Any) -> None:
     el.sweep(el.Raft(5), actions=[action], trials=1)  # Warnings are errors.
+
+
+def test_tail_asks_for_a_warm_up_even_if_the_faults_are_rare() -> None:
+    pauses = at_random(pause(3), every_ms=1_200_000, repair_after_ms=5000)
+    settings = {"experiment": leader_crash(initial_leader=1), "actions": [pauses]}
+    el.sweep(el.Raft(3), trials=1, **settings)  # Warnings are errors.
+    with pytest.raises(el.types.UsageWarning, match=r"warm_up_ms=5000\b"):
+        el.sweeps.tail(el.Raft(3), 2000, relative_error=0.2, **settings)
+
+
+def test_the_suggested_warm_up_also_lets_phi_fill_its_window() -> None:
+    protocol = el.HeartbeatElection(3, heartbeat_interval_ms=1000, timeout_ms=3000, phi_window=200)
+    crashes = at_random(crash("follower"), every_ms=600_000, repair_after_ms=10_000)
+    with pytest.warns(el.types.UsageWarning, match=r"warm_up_ms=200000\b"):
+        el.sweep(protocol, {"detector": ["fixed", "phi"]}, actions=[crashes], trials=1)

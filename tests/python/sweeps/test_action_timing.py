@@ -1,0 +1,104 @@
+"""A sweep warns if its actions may miss the experiment's fault, and the advice works."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+import pytest
+
+import electionlab as el
+from electionlab.actions import at, at_random, crash, pause, slow, start, when
+from electionlab.experiments import cold_start, leader_crash, schedule, watch
+
+DRAWN_ONCE = el.Raft(5, timeout_policy="drawn_once")
+PHI = el.HeartbeatElection(3, detector="phi")
+PAUSE = pause("follower", resume_after_ms=600)
+UNEQUAL = {3: el.Machine(processing_ms=0.1)}
+FAMILIES = [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.Zab, el.Lease]
+
+
+def advises(advice: str) -> Any:
+    return pytest.warns(el.types.UsageWarning, match=f"^actions: .*{advice}.*sweeps.md")
+
+
+@pytest.mark.parametrize(
+    "action",
+    [
+        PAUSE,
+        at(0, crash("follower")),
+        crash("follower", restart_after_ms=600),
+        start(2, after_ms=600),
+        when(crash("trigger"), role="candidate"),
+        at_random(pause("follower"), every_ms=1000, repair_after_ms=20, from_ms=100),
+        at_random(pause("follower"), every_ms=1000, repair_after_ms=20, until_ms=600),
+    ],
+    ids=repr,
+)
+def test_a_time_an_end_or_a_condition_warns_if_trials_elect_first(action: Any) -> None:
+    with advises("schedule"):
+        el.sweep(DRAWN_ONCE, actions=[action], trials=1)
+
+
+@pytest.mark.parametrize("family", FAMILIES)
+def test_each_family_warns_only_if_its_trials_elect_first(family: Any) -> None:
+    el.sweep(family(5), actions=[PAUSE], trials=1)  # Warnings are errors.
+    with advises("schedule"):
+        el.sweep(family(5), actions=[PAUSE], machines=UNEQUAL, trials=1)
+
+
+@pytest.mark.parametrize("kind", [el.Viewstamped, el.Invitation])
+def test_a_role_warns_if_a_node_leads_before_the_others_are_up(kind: Any) -> None:
+    with advises("schedule"):
+        el.sweep(kind(5), actions=[slow("leader", 10)], machines=UNEQUAL, trials=1)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "experiment", "action"),
+    [
+        (DRAWN_ONCE, None, crash("follower")),
+        (DRAWN_ONCE, None, when(crash("trigger"), role="leader", occurrence=2)),
+        (DRAWN_ONCE, None, at_random(pause("follower"), every_ms=1000, repair_after_ms=20)),
+        (DRAWN_ONCE, leader_crash(initial_leader=1), PAUSE),
+        (PHI, leader_crash(warm_up_ms=0), PAUSE),
+        (PHI, leader_crash(after_heartbeats=1), PAUSE),
+        (PHI, cold_start(), at(10, crash(2))),
+    ],
+    ids=repr,
+)
+def test_other_actions_do_not_warn(protocol: Any, experiment: Any, action: Any) -> None:
+    el.sweep(protocol, experiment=experiment, actions=[action], trials=1)  # Warnings are errors.
+
+
+@pytest.mark.parametrize("policy", ["redrawn", "drawn_once"])
+def test_the_advised_schedule_agrees_with_plain_clusters(policy: str) -> None:
+    raft, times_ms = el.Raft(3, timeout_policy=policy), []
+    for seed in range(100):
+        cluster = el.Cluster(raft, seed=seed, record=False)
+        cluster.run_until_leader(agreed=True)
+        cluster.run_for(2000)
+        cluster.pause("follower", resume_after_ms=600)
+        cluster.run_for(50 + seed / 2)
+        cluster.crash("leader")
+        lost_ms = cluster.now
+        cluster.run_until_new_leader(agreed=True)
+        times_ms.append(cluster.now - lost_ms)
+    together = schedule([(0, PAUSE), ((50, 100), crash("leader"))], initial_leader="any")
+    result = el.sweep(raft, experiment=together)
+    assert np.nanmedian(result["agreed_ms"]) == pytest.approx(np.median(times_ms), rel=0.02)
+
+
+def test_after_the_advised_warm_up_each_detector_meets_the_pause() -> None:
+    def mistakes(at_ms: float, warm_up_ms: float | None) -> list[int]:
+        result = el.sweep(
+            PHI,
+            {"detector": ["fixed", "nfd_e", "phi"]},
+            experiment=watch(warm_up_ms=warm_up_ms),
+            actions=[at(at_ms, pause("leader", resume_after_ms=600))],
+            trials=1,
+        )
+        return list(result.column("mistakes"))
+
+    with advises("warm_up_ms=10000,"):
+        assert mistakes(7000, None) == [1, 1, 0]
+    assert mistakes(12_000, 10_000) == [1, 1, 1]
