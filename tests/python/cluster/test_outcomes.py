@@ -106,6 +106,25 @@ def test_a_failover_and_a_trial_have_the_same_names_and_values() -> None:
     assert set(trials.metrics) - known == {*only_in_trials, "lower_bounds"}
 
 
+def test_the_holder_of_a_lease_and_its_manager_show_the_same_token() -> None:
+    cluster = el.Cluster(el.Lease(3), seed=1)
+    cluster.run_until_leader()
+    cluster.crash("leader")
+    holder = cluster.run_until_new_leader(agreed=True).node
+    for node in cluster.node(holder), cluster.node(4):
+        assert (node.token, node.holder) == (2, holder)
+        assert ["token", "2"] in [line.split() for line in str(node).splitlines()]
+
+
+def test_an_invariant_sees_the_tokens_of_a_lease() -> None:
+    def token_is_epoch(state: el.checker.CheckedState) -> bool:
+        return all(node.token == node.epoch for node in state.nodes if node.role == "leader")
+
+    result = el.check(el.Lease(2), token_is_epoch, bounds=el.checker.Bounds(epoch=2, copies=1))
+    assert result.with_leader
+    assert not result.violated
+
+
 def test_a_printed_node_shows_its_fields() -> None:
     assert "voted_for" in str(el.Cluster(el.Raft(3), seed=1, initial_leader=1).node(1))
 
