@@ -12,7 +12,7 @@ from playwright.sync_api import Locator, Page, expect
 import electionlab as el
 from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
 from tests.browser.pages import Watched
-from tests.browser.views import expect_role
+from tests.browser.views import choose, expect_role, expect_text
 
 PAUSE = """
 import electionlab as el
@@ -136,6 +136,56 @@ except KeyboardInterrupt:
         page.evaluate("jupyterapp.commands.execute('docmanager:save').then(() => {})")
         page.reload()
         expect(outputs).to_have_text("stopped")
+
+
+@pytest.mark.parametrize("view", ["simple", "full"])
+def test_a_click_keeps_what_another_cell_did(browser: Any, tmp_path: Path, view: str) -> None:
+    show = f"""
+import electionlab as el
+cluster = el.Cluster(el.Raft(5), seed=7)
+cluster.run(until=400)
+cluster.debug(view={view!r})
+"""
+    change = "cluster.crash(5)\ncluster.run(until=800);"
+    report = "print(cluster.now, cluster.leader, cluster.node(1).role, cluster.node(5).role)"
+    notebook(tmp_path / "cells.ipynb", show, change, report, report, "cluster.crash(3);")
+    size = {"width": 1100, "height": 1400}  # A wider page would show the state without a tab.
+    with (
+        jupyterlab(tmp_path) as address,
+        Watched(browser, viewport=size, reduced_motion="reduce") as watched,
+    ):
+        page, outputs = watched.page, watched.page.locator(".jp-OutputArea")
+        node, down = "[data-node='1']", page.locator(".el-is-down")
+        open_notebook(page, address.format(file="cells.ipynb"))
+        run_cell(page, 0)
+        expect_role(page, 5, "leader")
+        run_cell(page, 1)
+
+        # The first click only brings the view up to date, and the second one acts.
+        page.click(node)
+        expect_role(page, 2, "leader")
+        expect(down).to_have_count(1)
+        run_cell(page, 2)
+        expect(outputs.nth(2)).to_have_text("800.0 2 follower down")
+        if view == "simple":
+            page.click(node)
+        else:
+            choose(page, node, "^crash$")
+        expect(down).to_have_count(2)
+        run_cell(page, 3)
+        expect(outputs.nth(3)).to_have_text("800.0 2 down down")
+        watched.screenshot(f"notebook-after-a-cell-{view}")
+
+        if view == "simple":
+            run_cell(page, 4)
+            page.click(".el-back")  # This button needs no kernel.
+            expect(down).to_have_count(3)
+        else:
+            page.click("[data-tab=state]")
+            run_cell(page, 4)
+            page.click("[data-do=step]", delay=200)
+            expect(down).to_have_count(3)
+            expect_text(page, "[data-tab][aria-pressed=true]", "State")
 
 
 def elect(nodes: int = 5) -> tuple[str, el.Cluster]:
