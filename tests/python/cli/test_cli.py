@@ -108,6 +108,12 @@ OPTIONS: list[tuple[list[str], dict[str, Any], dict[str, Any]]] = [
     (["--partition", "1/2,3@400ms", "--heal", "800"],
      {"actions": [actions.at(400, actions.partition([1], [2, 3])),
                   actions.at(800, actions.heal())]}, {}),
+    (["--partition", "1/2,3@400", "--heal", "800", "--partition", "1,2/3@800"],
+     {"actions": [actions.at(400, actions.partition([1], [2, 3])), actions.at(800, actions.heal()),
+                  actions.at(800, actions.partition([1, 2], [3]))]}, {}),
+    (["--cut", "1/3@400", "--cut", "2/3@800", "--heal", "800"],
+     {"actions": [actions.at(400, actions.cut(1, 3)), actions.at(800, actions.heal()),
+                  actions.at(800, actions.cut(2, 3))]}, {}),
     (["--cut", "1,2/3@400"], {"actions": [actions.at(400, actions.cut([1, 2], 3))]}, {}),
 ]  # fmt: skip
 
