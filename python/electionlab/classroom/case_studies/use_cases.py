@@ -79,7 +79,9 @@ def _resource_counts(cluster: Cluster) -> Mapping[str, Any]:
     second. Those three elect a new primary, but the old one does not know and keeps writing. Both
     write to the same place, so one of the writes is lost. If Raft's term serves as a fencing token,
     the storage refuses the old primary. Bully has no epochs, so the storage itself must give a
-    number to each node that takes over. With a lease, the old primary stops by itself.
+    number to each node that takes over. That keeps the data safe, but it can stop all writes,
+    because Bully's refused primary stays leader and never asks for a new number. With a lease,
+    the old primary stops by itself.
 
     Source: Gray and Cheriton, Leases, SOSP 1989; Burrows, Chubby, OSDI 2006, section 2.4
 """)
