@@ -102,3 +102,22 @@ def test_after_the_advised_warm_up_each_detector_meets_the_pause() -> None:
     with advises("warm_up_ms=10000,"):
         assert mistakes(7000, None) == [1, 1, 0]
     assert mistakes(12_000, 10_000) == [1, 1, 1]
+
+
+def test_a_detector_keeps_its_warm_up_if_trials_also_elect_first() -> None:
+    phi = PHI.replace(heartbeat_interval_ms=1000, timeout_ms=3000, phi_window=50)
+    with advises("warm_up_ms=50000 .*initial_leader") as caught:
+        el.sweep(phi, actions=[at(0, crash(3))], trials=1)
+    assert "schedule" not in str(caught[0].message)
+    advised = leader_crash(warm_up_ms=50_000, initial_leader=1)
+    result = el.sweep(phi, experiment=advised, actions=[at(50_000, crash(3))])
+    # This is half an interval, a delay, and 5.612 times the least deviation of 10 ms.
+    assert result["detection_ms"].mean() == pytest.approx(500 + 7.5 + 56.12, rel=0.05)
+
+
+def test_tail_names_the_argument_that_the_advised_schedule_needs() -> None:
+    together = schedule([(0, crash(2)), ((1000, 1050), crash("leader"))], initial_leader="any")
+    with pytest.raises(ValueError, match="measure_from"):
+        el.sweeps.tail(el.Raft(5), 800, experiment=together)
+    measured = together.replaced(measure_from=1)
+    assert el.sweeps.tail(el.Raft(5), 800, experiment=measured, relative_error=0.3).value > 0
