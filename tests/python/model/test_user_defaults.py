@@ -116,6 +116,17 @@ def test_view_must_not_read_the_clock() -> None:
         el.Cluster(Expiring(1), seed=1).run_for(1000)
 
 
+def test_a_handler_can_pass_on_a_shifted_clock() -> None:
+    class Ahead(Polling):
+        def on_timer(self, ctx: Any, timer: str) -> None:
+            ctx.clock_ms += self.timeout_ms  # All heartbeats then look overdue.
+            super().on_timer(ctx, timer)
+
+    cluster = el.Cluster(Ahead(2), seed=1)
+    cluster.run_for(1000)
+    assert cluster.acting_leaders == [1, 2]
+
+
 @pytest.mark.parametrize("check_ms", [200, 500])
 def test_the_crash_falls_in_any_phase_of_a_timer_that_is_slower_than_the_heartbeat(
     check_ms: float,
