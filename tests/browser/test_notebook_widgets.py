@@ -181,7 +181,7 @@ cluster.debug(view={view!r})
             page.click(".el-back")  # This button needs no kernel.
             expect(down).to_have_count(3)
         else:
-            page.click("[data-tab=state]")
+            # The click on a node has opened the tab State, which Next must keep.
             run_cell(page, 4)
             page.click("[data-do=step]", delay=200)
             expect(down).to_have_count(3)
