@@ -83,7 +83,8 @@ def _judge_order(answer: list[int]) -> Judgement:
 
     A cluster has three nodes, and node 3 is the leader. Make two nodes act as leader at once
     without crashing a node, cutting a link or partitioning the network. Schedule each action within
-    the first second, using `el.actions.at(time, action)`.
+    the first second, using `el.actions.at(time, action)`. The run ends after 5 s, so the two
+    leaders must appear before then.
 
     - the others assume that a silent leader has crashed. Make it silent, but only for a while.
     - pause the leader, or delay its messages, for longer than the leader timeout of 200 ms.

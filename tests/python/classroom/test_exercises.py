@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 import re
 import sys
@@ -302,6 +303,67 @@ def test_logs_that_cannot_occur_are_no_answer(logs: list[list[int]]) -> None:
     judgement = exercises.judge("2.3", logs)
     assert not judgement.right
     assert "allow_impossible" not in judgement.why
+
+
+@pytest.mark.slow
+def test_logs_pass_exactly_if_they_meet_the_rules_in_the_question() -> None:
+    def newness(log: tuple[int, ...]) -> tuple[int, int]:
+        return max(log, default=0), len(log)
+
+    def are_possible(logs: tuple[tuple[int, ...], ...]) -> bool:
+        terms = set(itertools.chain(*logs))
+        before = {t: [log[: log.index(t)] for log in logs if t in log] for t in terms}
+        if any(len(set(parts)) > 1 for parts in before.values()):
+            return False
+        leader, *followers = before[max(terms)]
+        return bool(followers) or any(newness(leader) >= newness(log) for log in logs)
+
+    ascending = itertools.combinations_with_replacement
+    short = [log for length in range(3) for log in ascending((1, 2, 3), length)]
+    for logs in itertools.product(ascending((1, 2, 3), 3), short, short):
+        loses = all(newness(other) > newness(logs[0]) for other in logs[1:])
+        judgement = exercises.judge("2.3", logs)
+        assert judgement.malformed != are_possible(logs), logs
+        assert judgement.right == (loses and are_possible(logs)), logs
+
+
+@pytest.mark.parametrize(
+    ("timeout_ms", "interval_ms", "is_quick"),
+    [((20, 40), 5, True), ((51, 65), 50, True), ((50, 100), 30, False), ((215, 230), 210, False)],
+)
+def test_the_verdict_on_a_quick_recovery_agrees_with_a_sweep(
+    timeout_ms: tuple[int, int], interval_ms: int, is_quick: bool
+) -> None:
+    raft = el.Raft(5, election_timeout_ms=timeout_ms, heartbeat_interval_ms=interval_ms)
+    swept = el.sweep(raft, network=el.Network(one_way_delay_ms=1), trials=2000, seed=1)
+    median_ms, late_ms = np.percentile(swept["agreed_ms"], [50, 95])
+    judgement = exercises.judge("3.2", raft)
+    assert judgement.right == (median_ms <= 40 and late_ms <= 100) == is_quick
+    assert int(re.findall(r"(\d+) ms", judgement.why)[0]) == pytest.approx(median_ms, rel=0.1)
+
+
+@pytest.mark.parametrize("values", [[], ["Ann", "Eve", "Bob"]])
+@pytest.mark.parametrize(
+    ("prepare", "accept", "is_right"),
+    [(4, 2, True), (5, 1, True), (1, 5, True), (3, 3, False), (2, 4, False)],
+)
+def test_quorums_are_judged_alike_with_and_without_values(
+    values: list[str], prepare: int, accept: int, is_right: bool
+) -> None:
+    paxos = el.Paxos(3, values=values, proposers=[1]).replace(
+        nodes=5,
+        prepare_quorum=el.Quorum.at_least(prepare),
+        accept_quorum=el.Quorum.at_least(accept),
+    )
+    judgement = exercises.judge("5.1", paxos)
+    assert (judgement.right, judgement.malformed) == (is_right, False)
+
+
+def test_quorums_that_are_marked_unsafe_are_told_which_argument_to_leave_out() -> None:
+    four, two = el.Quorum.at_least(4), el.Quorum.at_least(2, unsafe=True)
+    judgement = exercises.judge("5.1", el.Paxos(5, prepare_quorum=four, accept_quorum=two))
+    assert judgement.malformed
+    assert "unsafe=True" in judgement.why
 
 
 @pytest.fixture
