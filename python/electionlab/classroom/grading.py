@@ -1,5 +1,7 @@
 """Defines homework tasks, and grades a student's simulation run against a task.
 
+The run must keep the task's network and options, except for those that the task leaves free.
+
 >>> import electionlab as el
 >>> cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
 >>> event = cluster.partition([1, 2], [3, 4, 5])

@@ -776,3 +776,38 @@ def test_nearly_any_pause_solves_the_tasks_with_a_resource(name: str) -> None:
         cluster.run_for(600)
         solved += task.judge(cluster).passed
     assert solved >= 23
+
+
+@pytest.mark.filterwarnings("ignore:cut has no effect")  # between the members of a lease
+@pytest.mark.parametrize("initial_leader", [None, 5])
+@pytest.mark.parametrize("family", [el.Bully, el.Ring, el.Raft, el.MultiPaxos, el.Zab, el.Lease])
+def test_faults_at_the_start_are_counted_as_in_the_fault_report(
+    family: Any, initial_leader: int | None
+) -> None:
+    do = el.actions
+    faults = [do.isolate(1), do.cut(2, 3), do.slow(2, 10), do.at(0, do.cut(3, 4))]
+    if initial_leader:
+        faults += [do.pause(2), do.crash(3, restart_after_ms=50), do.slow("leader", 10)]
+    for actions in [faults, *([fault] for fault in faults)]:
+        cluster = el.Cluster(family(5), seed=1, initial_leader=initial_leader, actions=actions)
+        cluster.run(until=100)
+        report = cluster.fault_report["actions"]
+        count = sum(report[kind]["asked"] for kind in report if kind not in ("at", "restart"))
+        for allowed in (count - 1, count):
+            task = dataclasses.replace(el.classroom.tasks["failover"], faults_at_most=allowed)
+            met = {one.name: one.met for one in task.judge(cluster).criteria}
+            assert met["faults"] == (allowed == count), actions
+
+
+@pytest.mark.parametrize(
+    ("task", "fault"),
+    [("two_leaders", el.actions.partition([1, 2], [3, 4, 5])), ("failover", el.actions.crash(1))],
+)
+def test_a_solution_with_its_fault_at_the_start_passes(
+    task: str, fault: Any, tmp_path: Path
+) -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1, actions=[fault])
+    cluster.run(until=1000)
+    cluster.trace.save(tmp_path / "ann.jsonl")
+    (grade,) = el.classroom.grade(tmp_path, task)
+    assert grade.points == 1
