@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from typing import Any
 
 import numpy as np
@@ -71,7 +72,7 @@ def test_other_actions_do_not_warn(protocol: Any, experiment: Any, action: Any) 
 
 
 @pytest.mark.parametrize("policy", ["redrawn", "drawn_once"])
-def test_the_advised_schedule_agrees_with_plain_clusters(policy: str) -> None:
+def test_a_schedule_keeps_the_pause_and_the_crash_together(policy: str) -> None:
     raft, times_ms = el.Raft(3, timeout_policy=policy), []
     for seed in range(100):
         cluster = el.Cluster(raft, seed=seed, record=False)
@@ -86,6 +87,52 @@ def test_the_advised_schedule_agrees_with_plain_clusters(policy: str) -> None:
     together = schedule([(0, PAUSE), ((50, 100), crash("leader"))], initial_leader="any")
     result = el.sweep(raft, experiment=together)
     assert np.nanmedian(result["agreed_ms"]) == pytest.approx(np.median(times_ms), rel=0.02)
+
+
+def mean_failover_ms(protocol: Any, action: Any, period_ms: float) -> float:
+    """Measures plain clusters that have run for long, with a crash soon after the action."""
+    draw, times_ms = random.Random(1), []
+    for seed in range(600):
+        cluster = el.Cluster(protocol, seed=seed, machines=UNEQUAL, record=False)
+        cluster.run_until_leader()
+        cluster.run_for(period_ms * draw.uniform(6, 12))
+        cluster.act(action)
+        cluster.run_for(draw.uniform(50, 100))
+        cluster.crash("leader")
+        lost_ms = cluster.now
+        assert cluster.run_until_leader(100 * period_ms, agreed=True), seed
+        times_ms.append(cluster.now - lost_ms)
+    return float(np.mean(times_ms))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("protocol", "action", "period_ms"),
+    [
+        *((family(3), PAUSE, 300) for family in FAMILIES),
+        # These two poll, so a schedule that begins at once is off by more than 10 %.
+        (
+            el.Lease(3, retry_interval_ms=(1000, 2000)),
+            crash("follower", restart_after_ms=600),
+            2000,
+        ),
+        (el.GarciaMolina(5), crash("follower"), 200),
+    ],
+    ids=repr,
+)
+def test_the_advised_schedule_agrees_with_plain_clusters(
+    protocol: Any, action: Any, period_ms: float
+) -> None:
+    def from_start(start_ms: float) -> list[Any]:
+        return [(start_ms, action), ((start_ms + 50, start_ms + 100), crash("leader"))]
+
+    with advises("schedule.*ten periods.*many starts"):
+        el.sweep(protocol, actions=[action], machines=UNEQUAL, trials=1)
+    late = schedule(from_start, start_ms=0, initial_leader="any")
+    starts = {"experiment.start_ms": [period_ms * (10 + k / 43) for k in range(43)]}
+    result = el.sweep(protocol, starts, experiment=late, machines=UNEQUAL, trials=25, seed=1)
+    expected_ms = mean_failover_ms(protocol, action, period_ms)
+    assert result.column("agreed_ms").mean() == pytest.approx(expected_ms, rel=0.05)
 
 
 def test_after_the_advised_warm_up_each_detector_meets_the_pause() -> None:
@@ -121,3 +168,28 @@ def test_tail_names_the_argument_that_the_advised_schedule_needs() -> None:
         el.sweeps.tail(el.Raft(5), 800, experiment=together)
     measured = together.replaced(measure_from=1)
     assert el.sweeps.tail(el.Raft(5), 800, experiment=measured, relative_error=0.3).value > 0
+
+
+@pytest.mark.slow
+def test_the_advice_of_tail_still_measures_from_the_fault() -> None:
+    fault, later = ((50, 100), crash("leader")), (200, crash("follower"))
+    whole = schedule([fault, later], initial_leader="any")
+    with pytest.raises(ValueError, match=r"actions=.*measure_from"):
+        el.sweeps.tail(el.Raft(5), 500, experiment=whole)
+    alone = schedule([fault], initial_leader="any", measure_from=0)
+    found = el.sweeps.tail(el.Raft(5), 500, experiment=alone, actions=[at(*later)], seed=1)
+    counted = el.sweep(el.Raft(5), experiment=whole, trials=50_000, seed=1)["agreed_ms"] > 500
+    assert found.value == pytest.approx(counted.mean(), rel=0.2)
+
+
+def test_tail_sends_the_user_to_a_sweep_if_later_actions_may_miss_the_fault() -> None:
+    raft, fault, later = el.Raft(3), ((50, 100), crash("leader")), (200, PAUSE)
+    whole = schedule([fault, later], initial_leader="any")
+    with pytest.raises(ValueError, match=r"el\.sweep\b"):
+        el.sweeps.tail(raft, 700, experiment=whole, machines=UNEQUAL)
+    alone = schedule([fault], initial_leader="any", measure_from=0)
+    with pytest.raises(el.types.UsageWarning, match=r"^actions: "):  # Warnings are errors.
+        el.sweeps.tail(raft, 700, experiment=alone, actions=[at(*later)], machines=UNEQUAL)
+    # The leader crashes by 100 ms, and there is no quorum from 200 to 800 ms.
+    result = el.sweep(raft, experiment=whole, machines=UNEQUAL, seed=1)
+    assert (result["agreed_ms"] > 700).mean() > 0.99
