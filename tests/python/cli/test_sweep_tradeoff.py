@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
 import pytest
 from typer.testing import CliRunner
 
@@ -59,6 +60,15 @@ def test_the_options_override_the_file() -> None:
     assert (found["metric"], found["statistic"]) == ("elected_ms", "median")
     rates = [point["spurious_per_month"] for point in found["points"]]
     assert rates == pytest.approx([30, 0], abs=1)
+
+
+def test_the_csv_table_has_the_named_statistic_and_the_verdicts() -> None:
+    options = "--csv t.csv --statistic mean --out t.parquet --json"
+    points = pd.DataFrame(json.loads(command(TRADEOFF, options).stdout)["points"])
+    table, trials = pd.read_csv("t.csv"), pd.read_parquet("t.parquet")
+    assert list(table) == list(points)
+    assert list(table.verdict) == list(points.verdict)
+    assert list(table.failover_ms) == pytest.approx(list(trials.groupby("point").agreed_ms.mean()))
 
 
 def test_no_setting_is_best_if_none_is_acceptable() -> None:
