@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import re
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -35,6 +37,33 @@ def test_long_work_shows_progress(name: str, capsys: pytest.CaptureFixture[str])
     assert re.search(r"\[\d\d:\d\d", capsys.readouterr().err)  # the elapsed time
     LONG[name](progress=False)
     assert capsys.readouterr().err == "", "unless progress is switched off"
+
+
+def save_three_frames(path: Path) -> bytes:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run_until_leader()
+    cluster.trace.animate(path, seconds=0.3)
+    return path.read_bytes()
+
+
+@pytest.mark.slow
+def test_a_gif_counts_its_frames_and_is_the_same_without_stderr(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with_bar = save_three_frames(tmp_path / "a.gif")
+    assert "1/3" in capsys.readouterr().err
+    with contextlib.redirect_stderr(None):
+        assert save_three_frames(tmp_path / "b.gif") == with_bar
+
+
+@pytest.mark.parametrize("wanted", [None, True])
+@pytest.mark.parametrize("name", LONG)
+def test_long_work_needs_no_stderr(
+    name: str, wanted: bool | None, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with contextlib.redirect_stderr(None):
+        LONG[name](progress=wanted)
+    assert capsys.readouterr().out == ""
 
 
 def test_short_work_is_silent(
