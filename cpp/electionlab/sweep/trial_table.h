@@ -27,6 +27,8 @@ inline constexpr std::string_view trial_totals[] = {
     "no_leader_ms",   "no_majority_leader_ms", "no_agreed_leader_ms",    "no_connected_leader_ms",
     "split_brain_ms", "candidacies",           "epochs_with_candidates", "split_votes",
     "leaderships",    "leader_changes",        "spurious_elections",     "no_commit_ms"};
+static_assert(std::size(trial_totals) == 12,
+              "lower_bounds has no free bit, and saved sweeps depend on the order of its bits");
 
 /// An allocator that leaves new elements uninitialised. Resizing the result arrays therefore does
 /// not touch their memory. The worker threads touch it first, so they share that cost.

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pandas as pd
 import pytest
 from typer.testing import CliRunner
@@ -18,6 +19,7 @@ import electionlab as el
 from electionlab.cli import app
 from electionlab.cluster import replay
 from electionlab.plot import lanes, saving, titles, values
+from electionlab.sweeps.censoring import lower_bounds
 from electionlab.traces import trace as trace_module
 from tests.python.traces.test_trace import busy_cluster, put, with_checksum
 from tests.support import ENGINE, ROOT
@@ -93,6 +95,28 @@ def test_the_sweep_of_every_version_opens(folder: Path) -> None:
     assert result.to_frame("trial").agreed_ms.gt(0).sum() == 20
     assert len(result.to_frame()) == 2
     assert str(result)
+
+
+def test_each_bit_of_lower_bounds_keeps_the_meaning_that_it_has_in_saved_sweeps() -> None:
+    # A file does not name its bits, so another order would misread it without any error.
+    saved_order = [
+        "no_leader_ms", "no_majority_leader_ms", "no_agreed_leader_ms", "no_connected_leader_ms",
+        "split_brain_ms", "candidacies", "epochs_with_candidates", "split_votes",
+        "leaderships", "leader_changes", "spurious_elections", "no_commit_ms",
+        "detection_ms", "elected_ms", "followed_ms", "agreed_ms",
+    ]  # fmt: skip
+    definition = {"experiment": {"until": "horizon", "horizon_ms": 170}}
+    one_bit_per_trial = 1 << np.arange(16)
+    for bit, metric in enumerate(saved_order):
+        _, is_bound = lower_bounds(metric, np.full(16, np.nan), None, definition, one_bit_per_trial)
+        assert list(np.flatnonzero(is_bound)) == [bit], metric
+
+
+def test_the_engine_writes_the_stages_into_the_last_four_bits_of_lower_bounds() -> None:
+    crash = el.experiments.leader_crash(until="horizon", horizon_ms=170)
+    result = el.sweep(el.Raft(5), experiment=crash, trials=200, seed=1)
+    for bit, stage in enumerate(["detection_ms", "elected_ms", "followed_ms", "agreed_ms"], 12):
+        assert (result["lower_bounds"] >> bit & 1 == np.isnan(result[stage])).all(), stage
 
 
 # --- read-only traces -----------------------------------------------------------------------------
