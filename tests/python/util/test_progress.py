@@ -6,6 +6,7 @@ import contextlib
 import math
 import re
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -52,8 +53,9 @@ def test_a_gif_counts_its_frames_and_is_the_same_without_stderr(
 ) -> None:
     with_bar = save_three_frames(tmp_path / "a.gif")
     assert "1/3" in capsys.readouterr().err
-    with contextlib.redirect_stderr(None):
-        assert save_three_frames(tmp_path / "b.gif") == with_bar
+    for stderr in (None, SimpleNamespace(write=len, flush=lambda: None)):
+        with contextlib.redirect_stderr(stderr):
+            assert save_three_frames(tmp_path / "b.gif") == with_bar
 
 
 @pytest.mark.parametrize("wanted", [None, True])
