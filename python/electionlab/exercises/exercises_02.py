@@ -49,9 +49,9 @@ def _judge_winners(answer: list[int]) -> Judgement:
     Give three nodes logs such that node 1 has more entries than either of the others, but cannot
     win an election. The logs must be possible in Raft, which means three things. First, the terms
     in a log are at least 1 and never decrease. Second, a term has only one leader, so all logs that
-    contain a term are equal up to that term's first entry. Third, the leader of the highest term
-    needed another node's vote. So if only one log contains that term, the part before that term
-    must be at least as new as one of the other logs.
+    contain a term are equal up to and including that term's first entry. Third, the leader of the
+    highest term needed another node's vote. So if only one log contains that term, the part before
+    that term must be at least as new as one of the other logs.
 
     - the length only matters if the last terms are equal.
     - both other logs must end in a higher term than the log of node 1.
