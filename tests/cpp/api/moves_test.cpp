@@ -200,4 +200,18 @@ TEST_CASE("api: a wait without a quorum ends early, unless a restart is pending"
     CHECK(cluster.run_until_new_leader() != no_node);
 }
 
+TEST_CASE("api: act returns true for a resignation, and throws if nobody leads", "[api]") {
+    const std::vector<el::ProtocolChoice> protocols{el::Raft(5), el::ZkRecipe(5), el::Lease(5)};
+    for (const el::ProtocolChoice& protocol : protocols) {
+        el::Cluster cluster(protocol, {.seed = 1});
+        cluster.run_for(el::ms(1));
+        CHECK_THROWS_AS(cluster.act(el::resign()), el::InvalidArgument);
+        const NodeId old = cluster.run_until_leader({.agreed = true});
+        CHECK(cluster.act(el::resign()));
+        const NodeId successor = cluster.run_until_new_leader();
+        CHECK(successor != old);
+        CHECK(successor != no_node);
+    }
+}
+
 }  // namespace moves_test
