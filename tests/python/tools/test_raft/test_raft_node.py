@@ -95,3 +95,19 @@ def test_prints_and_tracebacks_go_to_standard_error() -> None:
     assert code == 1
     assert errors.startswith("started\nTraceback")
     assert "KeyError: 'oops'" in errors
+
+
+def test_a_property_is_reported_but_a_method_is_neither_reported_nor_called() -> None:
+    handlers = """
+        def last_log_index(self):
+            raise AssertionError
+        def leader(self, term):
+            raise AssertionError
+        @property
+        def commit_index(self):
+            return 0
+    """
+    answers, errors, code = talk(handlers, START)
+    assert code == 0, errors
+    assert answers[0]["commit_index"] == 0
+    assert not {"last_log_index", "leader"} & set(answers[0])
