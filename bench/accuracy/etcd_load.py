@@ -1,7 +1,10 @@
 """Puts real etcd and the simulated Raft under the same load; see etcd_load.md.
 
-python bench/accuracy/etcd_load.py measure   # measures real etcd again, in about seven minutes
-python bench/accuracy/etcd_load.py           # compares the stored measurements with the simulation
+python bench/accuracy/etcd_load.py measure
+python bench/accuracy/etcd_load.py
+
+The first command measures real etcd again, in about seven minutes. The second compares the stored
+measurements with the simulation.
 """
 
 from __future__ import annotations

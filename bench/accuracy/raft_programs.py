@@ -1,9 +1,12 @@
 """Measures what `electionlab test-raft` finds, and prints the results as tables.
 
-python bench/accuracy/raft_programs.py bugs [NAME ...]        # students' bugs in a Raft in Python
-python bench/accuracy/raft_programs.py etcd [NAME ...]        # bugs in etcd's library; needs Go
-python bench/accuracy/raft_programs.py clean 1000 [NAME ...]  # runs of each correct program
-python bench/accuracy/raft_programs.py solutions FOLDER ...   # solutions of the course
+python bench/accuracy/raft_programs.py bugs [NAME ...]
+python bench/accuracy/raft_programs.py etcd [NAME ...]
+python bench/accuracy/raft_programs.py clean 1000 [NAME ...]
+python bench/accuracy/raft_programs.py solutions FOLDER ...
+
+`bugs` tests students' bugs in a Raft in Python. `etcd` tests bugs in etcd's library, and needs Go.
+`clean` makes that many runs of each correct program, and `solutions` tests solutions of the course.
 
 The variable SEED sets the first seed. CPU time includes the programs and the shrinking.
 """

@@ -1,8 +1,10 @@
 """Predicts and then counts the spurious elections of real servers; see real_elections.md.
 
 python bench/accuracy/real_elections.py predict first
-unshare --net python bench/accuracy/real_elections.py measure first   # as root; 40 minutes
+unshare --net python bench/accuracy/real_elections.py measure first
 python bench/accuracy/real_elections.py table first
+
+`measure` needs root, and takes 40 minutes.
 """
 
 from __future__ import annotations

@@ -1,8 +1,11 @@
 """Measures real systems under faults for docs/validation/recorded_faults.md.
 
-python bench/accuracy/record_faults.py etcd        # 30 minutes
-python bench/accuracy/record_faults.py client-go   # 10 minutes, after a build of several minutes
-python bench/accuracy/record_faults.py hashicorp   # prints its results, and saves nothing
+python bench/accuracy/record_faults.py etcd
+python bench/accuracy/record_faults.py client-go
+python bench/accuracy/record_faults.py hashicorp
+
+`etcd` takes 30 minutes. `client-go` takes 10 minutes, after a build of several minutes.
+`hashicorp` prints its results, and saves nothing.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Compares `spurious_elections` under pauses and outages with the count of plain clusters.
 
-python bench/accuracy/repeated_faults.py --seed 1   # four configurations for each family
+python bench/accuracy/repeated_faults.py --seed 1
 
-Each configuration is estimated twice: as a user would, and with count_events=0, so that the
-estimator cannot count. docs/validation/rare_events.md has the results.
+This tries four configurations for each family. Each is estimated twice: as a user would, and with
+count_events=0, so that the estimator cannot count. docs/validation/rare_events.md has the results.
 """
 
 from __future__ import annotations

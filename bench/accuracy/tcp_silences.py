@@ -1,7 +1,9 @@
 """Measures the silences of heartbeats on Linux's TCP, and compares the lab's TCP with them.
 
 python bench/accuracy/tcp_silences.py table
-unshare --net python bench/accuracy/tcp_silences.py measure   # as root; 25 minutes
+unshare --net python bench/accuracy/tcp_silences.py measure
+
+`measure` needs root, and takes 25 minutes.
 
 Each line of a plan in data/tcp is: heartbeat_ms loss round_trip_ms control style connections.
 A loss such as "q0.4" forces episodes (see tcp_silences.cpp). A further word "data" spares the acks.
