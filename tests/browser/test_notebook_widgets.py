@@ -188,6 +188,37 @@ cluster.debug(view={view!r})
             expect_text(page, "[data-tab][aria-pressed=true]", "State")
 
 
+def test_a_click_in_the_older_picture_of_a_widget_keeps_what_a_cell_did(
+    browser: Any, tmp_path: Path
+) -> None:
+    show = """
+import electionlab as el
+cluster = el.Cluster(el.Raft(5), seed=7)
+cluster.run(until=400)
+widget = cluster.debug()
+widget
+"""
+    again = "cluster.crash(5)\ncluster.run(until=800)\nwidget"
+    report = "print(cluster.now, cluster.leader, cluster.node(1).role, cluster.node(5).role)"
+    notebook(tmp_path / "twice.ipynb", show, again, report)
+    size = {"width": 1100, "height": 2000}
+    with (
+        jupyterlab(tmp_path) as address,
+        Watched(browser, viewport=size, reduced_motion="reduce") as watched,
+    ):
+        page, outputs = watched.page, watched.page.locator(".jp-OutputArea")
+        open_notebook(page, address.format(file="twice.ipynb"))
+        run_cell(page, 0)
+        expect_role(page, 5, "leader")
+        run_cell(page, 1)
+        for picture in (outputs.nth(1), outputs.nth(0)):
+            expect(picture.locator(".el-is-down")).to_have_count(1)
+        outputs.nth(0).locator("[data-node='1']").click()
+        expect(outputs.nth(0).locator(".el-is-down")).to_have_count(2)
+        run_cell(page, 2)
+        expect(outputs.nth(2)).to_have_text("800.0 2 down down")
+
+
 def elect(nodes: int = 5) -> tuple[str, el.Cluster]:
     cluster = el.Cluster(el.Raft(nodes), seed=7)
     return f"Node {cluster.run_until_leader().node} wins.", cluster
