@@ -141,6 +141,13 @@ def test_the_rows_of_a_table_are_the_senders() -> None:
     assert delays(el.Network(one_way_delay_ms=frame), el.Raft(2)) == {"12": 3, "21": 7}
 
 
+def test_the_refusal_of_a_long_table_fits_on_a_screen() -> None:
+    pings = pd.DataFrame({"from": ["a", "b"] * 5000, "to": ["b", "a"] * 5000, "latency": 40.0})
+    with pytest.raises(ValueError, match="exactly one row and one column") as error:
+        el.Network(round_trip_ms=pings)
+    assert len(str(error.value)) < 1000
+
+
 def test_a_single_round_trip_is_halved() -> None:
     assert el.Network(round_trip_ms=(10, 20)).to_config() == el.Network().to_config()
     assert el.actions.set_link(el.Network(round_trip_ms=8))["link"] == {"one_way_delay_ms": 4}
