@@ -216,7 +216,12 @@ class ReplayedRun:
         return cluster.trace
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws the run's space-time diagram. Takes the same options as `Trace.plot`."""
+        """Draws the run's space-time diagram. Takes the same options as `Trace.plot`.
+
+        Raises:
+            ValueError: An argument is invalid, or an earlier plot has other lanes on the y axis of
+                ``ax``, or has them in another order.
+        """
         return self.trace.plot(ax=ax, **options)
 
     def save(self, path: str | os.PathLike[str]) -> None:

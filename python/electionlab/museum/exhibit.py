@@ -286,7 +286,7 @@ class Shown:
             The top panel. Its ``figure`` holds all panels.
 
         Raises:
-            ValueError: `ax` is not two axes.
+            ValueError: `ax` is not two axes, or an earlier plot has other lanes on a y axis.
         """
         from electionlab.museum.plot import plot_shown
 

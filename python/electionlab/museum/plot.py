@@ -33,7 +33,7 @@ def plot_shown(shown: Shown, *, ax: Sequence[Axes] | None = None, size: Size | N
         The top panel. Its ``figure`` holds both.
 
     Raises:
-        ValueError: `ax` is not two axes.
+        ValueError: `ax` is not two axes, or an earlier plot has other lanes on a y axis.
     """
     beside = shown.beside()
     runs = (shown.run, beside.run)

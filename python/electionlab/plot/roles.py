@@ -59,7 +59,8 @@ def plot_roles(
         The axes, with time in ms on x and one lane per node.
 
     Raises:
-        ValueError: A time or a node is out of range; the message names it.
+        ValueError: A time or a node is out of range; the message names it. Or an earlier plot
+            has other lanes on the y axis of ``ax``, or has them in another order.
     """
     lanes = make_lanes(trace, start_ms, end_ms, nodes)
     ax = new_axes(ax, lanes, 0.5 if len(lanes.nodes) <= 12 else 0.3)

@@ -104,6 +104,7 @@ def plot_timeouts(
     Raises:
         ValueError: A time or a node is out of range, or the range has more than 50,000 events. Or
             the protocol has no timeouts, or the trace is read-only or from the model checker.
+            Or an earlier plot has other lanes on the y axis of ``ax``, or another order.
     """
     lanes = make_lanes(trace, start_ms, end_ms, nodes)
     found = timeouts(lanes.trace, lanes.nodes, lanes.start_ms, lanes.end_ms)

@@ -299,7 +299,8 @@ def plot_detector_curve(
         size: The format of a new figure: "screen" (the default), "paper", "column" or "slide".
 
     Raises:
-        ValueError: ``curve`` is not such a table.
+        ValueError: ``curve`` is not such a table, or it would rename a place on the x axis of
+            ``ax``, such as an earlier plot's strip for unknown rates.
     """
     from electionlab.plot.tradeoff import Mark, plot_tradeoff
 

@@ -84,7 +84,8 @@ class CaseResult:
             The top panel. Its ``figure`` holds all panels.
 
         Raises:
-            ValueError: There are not as many axes as panels.
+            ValueError: There are not as many axes as panels, or panels with different rows share
+                their y axis.
         """
         from electionlab.classroom.case_studies.plot import plot_panels
 

@@ -38,7 +38,8 @@ def plot_panels(
         The top panel. Its ``figure`` holds all panels.
 
     Raises:
-        ValueError: There are not as many axes as panels.
+        ValueError: There are not as many axes as panels, or panels with different rows share their
+            y axis.
     """
     panels = result.panels
     axes: list[Axes] = (
@@ -109,6 +110,7 @@ def _height_in(result: CaseResult, panel: Panel) -> float:
 
 
 def _draw_holders(panel: Holders, ax: Axes) -> None:
+    style.reserve_axis(ax.yaxis, list(panel.lanes))
     for lane, spans in enumerate(panel.lanes.values()):
         for start, end, who in spans:
             ax.barh(
@@ -144,6 +146,7 @@ def _draw_holders(panel: Holders, ax: Axes) -> None:
 
 def _draw_bars(panel: Bars, ax: Axes) -> None:
     labels = list(dict.fromkeys(name for series in panel.values.values() for name in series))
+    style.reserve_axis(ax.yaxis, labels)
     places = np.arange(len(labels))
     thickness = 0.8 / len(panel.values)
     for number, (name, series) in enumerate(panel.values.items()):
