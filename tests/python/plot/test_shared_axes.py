@@ -6,6 +6,7 @@ import dataclasses
 import functools
 import inspect
 import math
+import warnings
 from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any
@@ -22,10 +23,7 @@ from electionlab import plot
 from electionlab.classroom.case_studies.panels import Bars, Holders
 from electionlab.studies.comparison import plot as comparison
 
-pytestmark = pytest.mark.filterwarnings(
-    "ignore::electionlab.types.UsageWarning",
-    "ignore:Attempt to set non-positive",  # Matplotlib says so if a logarithmic axis cannot show 0
-)
+pytestmark = pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 
 #: A mark's x and y, and then any value that it carries. On an axis with names, a place is a name.
 Mark = tuple[Any, ...]
@@ -480,6 +478,8 @@ DISTORTED_BY_LOG = {
     "x": RUNS | DRAWINGS | {"named_lines", "heatmap", "guarantees", "comparison", "case"},
     "y": RUNS | DRAWINGS | {name for name, one in PLOTS.items() if "y" in one.named},
 }
+#: These axes begin at 0. Matplotlib warns that a logarithmic one cannot, but shows the rest.
+FROM_ZERO = {"x": {"costs"}, "y": {"ecdf", "ecdf_of_arrays", "fig16"}}
 CASES = [
     (name, use, axis)
     for name in PLOTS
@@ -531,6 +531,8 @@ def test_a_plot_shows_its_data_under_true_labels_or_refuses(name: str, use: str,
     figure, grid = plt.subplots(rows, len(variants), figsize=size, squeeze=False, **shared)
     if use == "log":
         plt.setp(grid, **{f"{axis}scale": "log"})
+        if name in FROM_ZERO[axis]:
+            warnings.filterwarnings("ignore", "Attempt to set non-positive")
     one.draw(variants[0], grid[:, 0])
     if variants[-1] == RENAMED and axis in one.named:
         with pytest.raises(ValueError, match=f"^ax: .*share{axis}"):
