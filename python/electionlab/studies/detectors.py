@@ -295,7 +295,8 @@ def plot_detector_curve(
 
     Args:
         curve: The result of `detector_curve`, or some of its rows.
-        ax: The axes to draw on. By default a new figure is created.
+        ax: The axes to draw on. By default a new figure is created. If panels share an axis, the
+            last one sets its limits, which can hide the marks of the others.
         size: The format of a new figure: "screen" (the default), "paper", "column" or "slide".
 
     Raises:

@@ -470,9 +470,10 @@ PLOTS = {
 # The limits that the gallery states under "Your own axes".
 RUNS = {name for name, one in PLOTS.items() if one.drawn is drawn_reigns}
 DRAWINGS = {"votes", "plot_votes", "logs", "plot_logs", "cluster", "plot_cluster", "raft_roles"}
-#: The last panel sets the limits of a shared time axis, and of a drawing that has no axes. So the
+TRADEOFFS = {"tradeoff", "detectors"}
+#: The last panel sets the limits of a run's time axis, of a drawing and of a trade-off. So the
 #: marks of an earlier panel are right, but may be out of view.
-LAST_SETS_LIMITS = {"x": RUNS | DRAWINGS, "y": DRAWINGS}
+LAST_SETS_LIMITS = {"x": RUNS | DRAWINGS | TRADEOFFS, "y": DRAWINGS | TRADEOFFS}
 #: A logarithmic axis distorts the time of a run, names, lanes and drawings.
 DISTORTED_BY_LOG = {
     "x": RUNS | DRAWINGS | {"named_lines", "heatmap", "guarantees", "comparison", "case"},
@@ -594,8 +595,9 @@ def test_the_users_own_tick_labels_cause_no_refusal() -> None:
 
 def test_a_tradeoff_does_not_turn_an_unknown_rate_into_a_number() -> None:
     table = detector_curve(FAST)
-    _, (top, bottom) = plt.subplots(2, sharex=True)
-    el.studies.plot_detector_curve(table.assign(mistakes_per_s=[1.0, math.nan]), ax=top)
+    _, (top, middle, bottom) = plt.subplots(3, sharex=True)
+    for ax in (top, middle):
+        el.studies.plot_detector_curve(table.assign(mistakes_per_s=[1.0, math.nan]), ax=ax)
     with pytest.raises(ValueError, match="sharex"):
         el.studies.plot_detector_curve(table, ax=bottom)
     assert name_at(top.xaxis, SETTINGS(top)[-1][0]) == "unknown"
