@@ -559,6 +559,38 @@ def test_cleared_axes_take_any_result(name: str) -> None:
         check(one, variant, grid[:, 0])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("clear_all_first", [False, True])
+@pytest.mark.parametrize(
+    ("name", "axis"),
+    [
+        *((name, "x") for name in ("ecdf", "survival", "tail", "histogram", "costs")),
+        *((name, axis) for name in sorted(TRADEOFFS) for axis in "xy"),
+    ],
+)
+def test_a_shared_axis_forgets_earlier_frames(name: str, axis: str, clear_all_first: bool) -> None:
+    def limits_after(*frames: str) -> Any:
+        _, panels = plt.subplots(2, **{f"share{axis}": True})
+        for variant in frames:
+            for ax in panels if clear_all_first else ():
+                ax.clear()
+            for ax in panels:
+                if not clear_all_first:
+                    ax.clear()
+                PLOTS[name].draw(variant, [ax])
+        return plt.getp(panels[0], f"{axis}lim")
+
+    assert limits_after(SLOW, FAST, FAST, FAST) == pytest.approx(limits_after(FAST))
+
+
+def test_a_distribution_that_is_drawn_again_keeps_its_logarithmic_scale() -> None:
+    _, panels = plt.subplots(2, sharex=True)
+    for ax in (*panels, panels[0]):
+        ax.clear()
+        plot.plot_ecdf([1, 2, 3, 1000], ax=ax)
+    assert [ax.get_xscale() for ax in panels] == ["log", "log"]
+
+
 def test_a_second_plot_lines_is_refused_and_leaves_the_first() -> None:
     ax = over_nodes(FAST).plot_lines("nodes")
     with pytest.raises(ValueError, match=r"^ax: already holds a plot_lines"):
