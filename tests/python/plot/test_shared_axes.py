@@ -608,6 +608,15 @@ def test_a_logarithmic_axis_keeps_a_place_for_the_zeros_of_an_earlier_panel() ->
     assert left.get_ylim()[0] <= 0 < 1 <= left.get_ylim()[1]
 
 
+@pytest.mark.parametrize("draw", [Sweep.plot_ecdf, Sweep.plot_histogram])
+def test_the_place_for_zero_is_the_same_with_more_panels(draw: Any) -> None:
+    alone = draw(over_nodes(FAST), "split_votes", xscale="log")
+    for ax in plt.subplots(3, sharex=True)[1]:
+        draw(over_nodes(FAST), "split_votes", xscale="log", ax=ax)
+    assert ax.xaxis.get_transform().linthresh == alone.xaxis.get_transform().linthresh == 1
+    assert ax.get_xlim() == pytest.approx(alone.get_xlim())
+
+
 def test_a_later_panel_may_add_lanes_but_not_reorder_or_drop_them() -> None:
     _, panels = plt.subplots(1, 3, sharey=True)
     trace(FAST).plot_roles(ax=panels[0], nodes=[1, 2])
