@@ -636,12 +636,13 @@ def test_the_users_own_tick_labels_cause_no_refusal() -> None:
 
 def test_a_tradeoff_does_not_turn_an_unknown_rate_into_a_number() -> None:
     table = detector_curve(FAST)
-    _, (top, middle, bottom) = plt.subplots(3, sharex=True)
-    for ax in (top, middle):
+    # The widths of these panels differ by a rounding error, which must cause no refusal.
+    _, panels = plt.subplots(1, 5, sharex=True, figsize=(24, 4))
+    for ax in panels[:-1]:
         el.studies.plot_detector_curve(table.assign(mistakes_per_s=[1.0, math.nan]), ax=ax)
     with pytest.raises(ValueError, match="sharex"):
-        el.studies.plot_detector_curve(table, ax=bottom)
-    assert name_at(top.xaxis, SETTINGS(top)[-1][0]) == "unknown"
+        el.studies.plot_detector_curve(table, ax=panels[-1])
+    assert name_at(ax.xaxis, SETTINGS(ax)[-1][0]) == "unknown"
 
 
 def public_functions(module: ModuleType) -> Iterator[Any]:
