@@ -24,6 +24,8 @@ from electionlab.classroom.case_studies.panels import Bars, Holders
 from electionlab.studies.comparison import plot as comparison
 
 pytestmark = pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+#: Matplotlib 3.10.0 warns inside ``ax.clear()`` if the axes share a logarithmic axis.
+clears_a_log_axis = pytest.mark.filterwarnings("ignore:Attempt to set non-positive")
 
 #: A mark's x and y, and then any value that it carries. On an axis with names, a place is a name.
 Mark = tuple[Any, ...]
@@ -560,6 +562,7 @@ def test_cleared_axes_take_any_result(name: str) -> None:
 
 
 @pytest.mark.slow
+@clears_a_log_axis
 @pytest.mark.parametrize("clear_all_first", [False, True])
 @pytest.mark.parametrize(
     ("name", "axis"),
@@ -583,6 +586,7 @@ def test_a_shared_axis_forgets_earlier_frames(name: str, axis: str, clear_all_fi
     assert limits_after(SLOW, FAST, FAST, FAST) == pytest.approx(limits_after(FAST))
 
 
+@clears_a_log_axis
 def test_a_distribution_that_is_drawn_again_keeps_its_logarithmic_scale() -> None:
     _, panels = plt.subplots(2, sharex=True)
     for ax in (*panels, panels[0]):
